@@ -58,7 +58,7 @@ func (r *Replica) applyExcept(records []kv.Record, strays []int, source *seen.Se
 }
 
 // keepOvertaken also keeps the strays that the guard could not reject as conflicting values, because a majority may
-// acknowledge them. That happens if the rule arrives while a record waits for the disk, or on a node that is not synced.
+// acknowledge them. That happens if the rule arrives while a record waits for the disk, or on an unsynced node.
 func (r *Replica) keepOvertaken(records []kv.Record, outcomes []kv.Outcome) {
 	for i := range records {
 		record := &records[i]
