@@ -13,7 +13,7 @@ declare -A areas=(
     node/internal/frontend/keyname/ test/*.go test/support/clock/
     test/support/membertest/ test/machines/ test/support/release/ go.mod'
   [server]='cmd/snakes/ node/*.go node/internal/ node/backupstore/ node/certs/ node/client/ node/keyfile/ node/osinfo/
-    node/text/ node/textfile/ node/token/ node/docs/*.go node/docs/reference/api.md test/programs/ go.mod'
+    node/lockkey/ node/text/ node/textfile/ node/token/ node/docs/*.go node/docs/reference/api.md test/programs/ go.mod'
   [redis]='node/internal/ node/glob/ node/token/ cmd/snakes/redis/ test/redis/ test/support/release/
     node/docs/libraries.md node/docs/redis.md node/docs/queues.md'
   [pubsub]='node/pubsub.go node/internal/service/pubsub/ node/internal/service/keyevents/
