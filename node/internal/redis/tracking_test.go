@@ -264,7 +264,7 @@ func TestTargetThatTakesNoFlushIsDisconnected(t *testing.T) {
 }
 
 func TestNoLoopSuppressesOnlyTheStateThatTheClientWrote(t *testing.T) {
-	for _, mode := range []string{"", " bcast"} {
+	for _, mode := range []string{"", " bcast prefix k"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster()
 			server := c.newServer(t, nil)
@@ -272,7 +272,7 @@ func TestNoLoopSuppressesOnlyTheStateThatTheClientWrote(t *testing.T) {
 			c.Replica.SetObserver(server.config.KeyEvents)
 			reader, target, other := dialPipe(t, server), dialPipe(t, server), dialPipe(t, server)
 			reader.want("client tracking on noloop redirect "+target.listen()+mode, "OK")
-			// The fake clock stands still between the steps of a case, so one record combines their writes.
+			// The fake clock stands still between the steps of a case, so in a busy database one record combines their writes.
 			for steps, isReported := range map[string]bool{
 				"set k 1":                  false,
 				"set k 1, get k":           false,
@@ -287,6 +287,8 @@ func TestNoLoopSuppressesOnlyTheStateThatTheClientWrote(t *testing.T) {
 				"set k 12, other set k 13, get k, other set k 12": true,
 				"other set k 14, set k 14 nx":                     true,
 			} {
+				other.want("set busy 1", "OK")
+				other.want("set busy 2", "OK")
 				reader.do("get", "k")
 				for step := range strings.SplitSeq(steps, ", ") {
 					if line, isOther := strings.CutPrefix(step, "other "); isOther {

@@ -32,7 +32,8 @@ func TestEveryKindOfErrorHasItsReply(t *testing.T) {
 		"raises raises": `disk-full damaged internal database-state shared-keys unsupported canceled timeout
 			ambiguous not-found pull-gone unknown-member member-alive maybe-alive last-member too-few-stay not-member
 			leaving synced profiling not-spared minority no-majority removed other-cluster twin no-resource unauthorized host
-			method length-required misdirected wrong-node precondition no-number token-state needs-force lock-held lock-lost not-a-lock`,
+			method length-required misdirected wrong-node precondition no-number token-state needs-force lock-held lock-lost not-a-lock
+			history-state not-covered`,
 	} {
 		for name := range strings.FieldsSeq(names) {
 			want[name] = codes
