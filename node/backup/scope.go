@@ -108,8 +108,8 @@ const SettingsGroup = replication.SettingPrefix
 type Grouper struct {
 	// Within is a prefix of all keys. No group is wider than it.
 	Within string
-	// HasDatabase reports whether a database exists. If it is nil, every number counts as a database.
-	HasDatabase func(number int) bool
+	// Databases knows which databases exist, as a [Reader] does. If it is nil, every number counts as a database.
+	Databases interface{ HasDatabase(number int) bool }
 
 	last     string // the most recent top-level prefix
 	prefixes int
@@ -121,7 +121,7 @@ type Grouper struct {
 func (g *Grouper) GroupOf(key string) string {
 	key = withoutPartPrefix(key)
 	prefix := key[:strings.IndexAny(key, "/:")+1]
-	isInDatabase := isNumbered(key) && (g.HasDatabase == nil || g.HasDatabase(dbnumber.Of(key)))
+	isInDatabase := isNumbered(key) && (g.Databases == nil || g.Databases.HasDatabase(dbnumber.Of(key)))
 	switch {
 	case len(prefix) <= len(g.Within):
 		return g.Within

@@ -47,7 +47,7 @@ func TestGroupsAreBoundedButIncludeEveryDatabase(t *testing.T) {
 	if len(groups) != 102 || groups["0user0099:"] != 2 || groups["7/"] != 1 || groups[""] != 1801 {
 		t.Errorf("got %d groups: %v", len(groups), groups)
 	}
-	g.HasDatabase = func(number int) bool { return number == 9 }
+	g.Databases = onlyDatabase(9)
 	if plain, stored := g.GroupOf("8/a"), g.GroupOf("9/a"); plain != "" || stored != "9/" {
 		t.Errorf("got the groups %q and %q, want one only for the database that exists", plain, stored)
 	}
@@ -56,3 +56,7 @@ func TestGroupsAreBoundedButIncludeEveryDatabase(t *testing.T) {
 		t.Errorf("got the group %q, want the selected prefix", got)
 	}
 }
+
+type onlyDatabase int
+
+func (d onlyDatabase) HasDatabase(number int) bool { return number == int(d) }

@@ -30,7 +30,7 @@ func summarizeBackup(in io.Reader, scope backup.Scope) (backupSummary, error) {
 		return backupSummary{}, err
 	}
 	scope = scope.Resolve(from.HasAtomicZero() || from.Header().SeparateZero)
-	grouper := backup.Grouper{Within: cmp.Or(scope.Prefix, from.Header().Scope.Prefix), HasDatabase: from.HasDatabase}
+	grouper := backup.Grouper{Within: cmp.Or(scope.Prefix, from.Header().Scope.Prefix), Databases: from}
 	groups := make(map[string]backupGroup)
 	var keys uint64
 	for {

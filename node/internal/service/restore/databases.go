@@ -116,8 +116,8 @@ func (r *databaseRestorer) beginDatabase(ctx context.Context, number int, saved 
 	return err
 }
 
-// hasDatabase reports whether a database is in the backup or in the cluster.
-func (r *databaseRestorer) hasDatabase(number int) bool {
+// HasDatabase reports whether a database is in the backup or in the cluster.
+func (r *databaseRestorer) HasDatabase(number int) bool {
 	return r.unfinished[number] != nil || slices.Contains(r.existing, number)
 }
 
@@ -136,7 +136,7 @@ func (r *databaseRestorer) route(
 	for len(batch) > 0 && err == nil {
 		end := r.target.Catalogue.BeginRangeWrite() // a concurrent creation waits for the plain records
 		count := countLeading(batch, func(number int) bool {
-			return number == head.None || !r.hasDatabase(number) && !r.target.Catalogue.MayExist(number)
+			return number == head.None || !r.HasDatabase(number) && !r.target.Catalogue.MayExist(number)
 		})
 		if count > 0 {
 			err = ordinary(batch[:count])

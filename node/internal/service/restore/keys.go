@@ -57,7 +57,7 @@ func (r *Restorer) restoreKeys(ctx context.Context, from *backup.Reader) error {
 	r.onProgress()
 	r.groups = make(map[string]client.RestoredGroup)
 	grouper := backup.Grouper{Within: r.renumbering.Key(cmp.Or(r.scope.Prefix, from.Header().Scope.Prefix))}
-	grouper.HasDatabase = r.databases.hasDatabase
+	grouper.Databases = &r.databases
 	for {
 		record, err := from.Next()
 		switch {
