@@ -121,7 +121,7 @@ func TestTheFirstCommandThatMayWriteConvertsAnOrdinaryDatabase(t *testing.T) {
 	writer := createToken("write")
 	data.mustRedis(ordinaryDatabase, "set session ann ex 100000")
 	data.mustRedis(ordinaryDatabase, "rpush jobs a b")
-	for _, binary := range []string{buildPrevious(t), cluster.Binary(t)} {
+	for _, binary := range buildSinceOrdinary(t) {
 		for _, n := range c.Nodes() {
 			n.Stop()
 			n.Binary = binary

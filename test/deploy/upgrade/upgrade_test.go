@@ -65,6 +65,16 @@ func buildPrevious(t *testing.T) string { return build(t, release.Previous().Ver
 // buildOrdinary returns the binary of the last release that stores Redis data as plain keys, which need a conversion.
 func buildOrdinary(t *testing.T) string { return build(t, release.LastOrdinary) }
 
+// buildSinceOrdinary returns the binaries through which a rolling upgrade leads from buildOrdinary to this release.
+func buildSinceOrdinary(t *testing.T) (binaries []string) {
+	for _, r := range release.All() {
+		if !isAtLeast(release.LastOrdinary, r.Version) {
+			binaries = append(binaries, build(t, r.Version))
+		}
+	}
+	return append(binaries, cluster.Binary(t))
+}
+
 // story is a cluster whose nodes change to other releases while it is used.
 type story struct {
 	*cluster.Cluster

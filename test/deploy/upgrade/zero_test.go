@@ -74,15 +74,18 @@ func TestASharedDatabaseZeroSurvivesTheReplacementOfAllMachines(t *testing.T) {
 	first := c.Node(0)
 	awaitReply(c, first, "set key1 redis", "OK")
 	n := c.AddNode("--join", first.Addr())
-	n.Binary = buildPrevious(t)
+	later := buildSinceOrdinary(t)
+	n.Binary = later[0]
 	n.Start()
 	c.AwaitMembers(patience)
 	awaitCommand(c, first, old, "leave", "--yes")
 	first.KillIfRunning()
-	n.Stop()
-	n.Binary = current
-	n.Start()
-	c.AwaitMembers(patience, n)
+	for _, binary := range later[1:] {
+		n.Stop()
+		n.Binary = binary
+		n.Start()
+		c.AwaitMembers(patience, n)
+	}
 	if status := awaitCommand(c, n, current, "status"); strings.Contains(status, "database") {
 		t.Errorf("before any Redis client has connected, the status is: %s", status)
 	}
