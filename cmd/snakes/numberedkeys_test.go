@@ -165,7 +165,7 @@ func TestRestoreWaitsWhileTheNodeReportsProgress(t *testing.T) {
 		_, _ = io.Copy(io.Discard, request.Body)
 		for range 60 {
 			w.WriteHeader(http.StatusProcessing)
-			time.Sleep(50 * time.Millisecond)
+			time.Sleep(50 * time.Millisecond) // the whole restore must outlast --timeout
 		}
 		w.Header().Set("Snakes-Node", "a")
 		fmt.Fprint(w, `{"keys":1,"written":1}`)

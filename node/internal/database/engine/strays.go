@@ -15,7 +15,8 @@ import (
 // announced, and write a plain record under the prefix. Such a stray would replace a write-back. Members that have the
 // head therefore reject it, so it gets no majority, and transactions ignore it. A member then writes the key's real
 // value again with a higher stamp. That replaces the stray on its writer, which keeps it as a conflicting value like
-// any write that was acknowledged without a majority (A19).
+// any write that was acknowledged without a majority (A19). A member that cannot reject a stray in time keeps the
+// conflicting value itself; see IsOvertaken.
 
 // maxPendingStrays limits the strays that await their replacement. Later pulls deliver the others again.
 const maxPendingStrays = sweepBatch
