@@ -126,7 +126,7 @@ func TestACrashWhileOpenFinishesSetAsideLosesNothing(t *testing.T) {
 	}
 }
 
-func TestAnArchiveIsAPlainDirectory(t *testing.T) {
+func TestArchiveIsAPlainDirectory(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, Config{Dir: dir})
 	id := s.NodeID()
@@ -264,7 +264,7 @@ func TestRecordsOfArchivesAreVerified(t *testing.T) {
 }
 
 // If a power cut restored the intent, it would archive the data that was saved since.
-func TestAFinishedIntentDoesNotComeBack(t *testing.T) {
+func TestArchiveIntentIsNotRestoredByAPowerCut(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)
 		apply(t, s, put("a", 1, "v"))
@@ -283,7 +283,7 @@ func TestAFinishedIntentDoesNotComeBack(t *testing.T) {
 	}
 }
 
-func TestAnArchiveStaysSettled(t *testing.T) {
+func TestArchiveStaysSettledAfterARestart(t *testing.T) {
 	files := newMemFS()
 	for range 2 {
 		if _, err := mustOpen(t, Config{fs: files}).Archive(ArchiveOptions{Reason: "gone-back"}); err != nil {
@@ -310,7 +310,7 @@ func TestAnArchiveStaysSettled(t *testing.T) {
 }
 
 // This must hold although the records that determined the clock floor are archived.
-func TestTheClockDoesNotGoBackAfterSetAside(t *testing.T) {
+func TestArchiveKeepsTheClockFloor(t *testing.T) {
 	for _, aside := range asides {
 		files, s := openNew(t)
 		if _, err := s.RegisterOrigin(7); err != nil {
@@ -343,7 +343,7 @@ func TestSetAsideRefusesBadNamesAndChangesNothing(t *testing.T) {
 	checkValue(t, s, "afterwards", "foo", "value")
 }
 
-func TestADamagedIntentKeepsTheStoreFromOpening(t *testing.T) {
+func TestDamagedIntentKeepsTheStoreFromOpening(t *testing.T) {
 	files := newMemFS()
 	must(t, mustOpen(t, Config{fs: files}).Close())
 	files.root.set(intentFile, &memNode{data: []byte("snakes1 00000000 intent 2\n{}")})
@@ -353,7 +353,7 @@ func TestADamagedIntentKeepsTheStoreFromOpening(t *testing.T) {
 }
 
 // That includes state and the files for an archive, of which there may be many.
-func TestAFailedStoreWritesNothing(t *testing.T) {
+func TestFailedStoreWritesNothing(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 1))
 	_ = s.volume.HandleError(syscall.EIO)
@@ -365,7 +365,7 @@ func TestAFailedStoreWritesNothing(t *testing.T) {
 }
 
 // There is space for files but none for the journal, so no checkpoint can sync the files.
-func TestAnArchiveMadeOnAFullDiskIsComplete(t *testing.T) {
+func TestArchiveMadeOnAFullDiskIsComplete(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openNew(t)
 		fillJournals(t, files)

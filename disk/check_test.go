@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-func TestLookNoticesWhatNoWriteHasShown(t *testing.T) {
+func TestCheckDiskDetectsFaultsWithoutWrites(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "value"))
 	steps := 0
@@ -38,7 +38,7 @@ func TestLookNoticesWhatNoWriteHasShown(t *testing.T) {
 	}
 }
 
-func TestASilentDiskIsReportedToHangUntilItAnswers(t *testing.T) {
+func TestCheckDiskReportsAHangUntilTheDiskResponds(t *testing.T) {
 	for name, hang := range map[string]func(files *memFS, until <-chan bool) (use func(s *Store)){
 		"nobody uses it": func(files *memFS, until <-chan bool) func(*Store) {
 			files.onRead = func(string) error { <-until; return nil }

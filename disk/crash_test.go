@@ -507,7 +507,7 @@ func TestACrashAtAnyStepLosesNoRenewal(t *testing.T) {
 
 // The entry is the last one in its segment. The next segment exists, with either the length that
 // the new process uses or a different one.
-func TestAnUnsyncedEntryIsDurableOnceItIsRead(t *testing.T) {
+func TestUnsyncedEntryIsDurableOnceItIsRead(t *testing.T) {
 	for _, segment := range []int64{1 << 10, 2 << 10} {
 		for seed := range uint64(20) {
 			files, s := openTiny(t)
@@ -535,7 +535,7 @@ func TestAnUnsyncedEntryIsDurableOnceItIsRead(t *testing.T) {
 
 // The process that prepared the segment died before it synced the name, and the next process has no
 // reason to prepare another.
-func TestASegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo(t *testing.T) {
+func TestSegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)
 		apply(t, s, put("a", 1, "v"))
@@ -561,7 +561,7 @@ func TestASegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo(t *testing.T) {
 
 // There is no snapshot and no journal, and the process that wrote the file died before its first
 // checkpoint.
-func TestARecordThatIsOnlyInItsFileIsDurableOnceItIsRead(t *testing.T) {
+func TestRecordThatIsOnlyInItsFileIsDurableOnceItIsRead(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)
 		apply(t, s, put("a", 1, "v"))
@@ -581,7 +581,7 @@ func TestARecordThatIsOnlyInItsFileIsDurableOnceItIsRead(t *testing.T) {
 }
 
 // An old copy may lack some directories.
-func TestADirectoryThatIsMissingIsDurableOnceItIsWrittenTo(t *testing.T) {
+func TestDirectoryThatIsMissingIsDurableOnceItIsWrittenTo(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)
 		for n := range snapshotFileNames {

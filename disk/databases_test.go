@@ -18,7 +18,7 @@ func writeBack(key string, n int, value string) replication.Record {
 	return r
 }
 
-func TestARecordOfADatabaseNeedsFormat4(t *testing.T) {
+func TestRecordOfADatabaseNeedsFormat4(t *testing.T) {
 	for _, r := range []replication.Record{put(headKey, 1, "head"), writeBack("9/a", 1, "value")} {
 		files, s := openNew(t)
 		apply(t, s, r)
@@ -64,7 +64,7 @@ func TestDatabaseZeroNeedsFormat5(t *testing.T) {
 	}
 }
 
-func TestAHeadIsNotLoggedBeforeFormat4(t *testing.T) {
+func TestHeadIsNotLoggedBeforeFormat4(t *testing.T) {
 	files := newMemFS()
 	s := mustOpen(t, Config{fs: files, noGoroutines: true})
 	files.killBefore(func(at step) bool { return at.name == formatFile })

@@ -93,7 +93,7 @@ func TestKeysOfAllCharactersAreFoundInTheirFiles(t *testing.T) {
 }
 
 // The preview must reject the directory even after a power cut, and even if the disk was full.
-func TestADirectoryOfPreview1IsRefusedByItOnceItIsOpened(t *testing.T) {
+func TestOpenUpgradesThePreviewFormatDurably(t *testing.T) {
 	for seed := range uint64(20) {
 		files, s := openTiny(t)
 		must(t, s.Close())

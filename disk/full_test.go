@@ -125,9 +125,9 @@ func stepsThatNeedRoom(t *testing.T) (need []int, all int) {
 	return need, m.steps
 }
 
-// TestAFullJournalOnAFullDiskRefusesWritesAndIsKept uses up all space, with dots that need space
+// TestFullJournalOnAFullDiskRefusesWritesAndIsKept uses up all space, with dots that need space
 // only in the journal, and with some restarts.
-func TestAFullJournalOnAFullDiskRefusesWritesAndIsKept(t *testing.T) {
+func TestFullJournalOnAFullDiskRefusesWritesAndIsKept(t *testing.T) {
 	files := newMemFS()
 	var log bytes.Buffer
 	cfg := tiny(files)
@@ -189,7 +189,7 @@ func TestAFullJournalOnAFullDiskRefusesWritesAndIsKept(t *testing.T) {
 }
 
 // File systems that allocate space only at the sync report a full disk there.
-func TestABallastWithoutSpaceAtItsSyncIsNone(t *testing.T) {
+func TestBallastThatFailsToSyncMeansDiskFull(t *testing.T) {
 	files := newMemFS()
 	files.on = failsWith(syscall.ENOSPC, isStep("sync", "tmp/*-reserve"))
 	s := mustOpen(t, tiny(files))
@@ -245,7 +245,7 @@ func TestHeadsAreStoredIfTheFormatFileNeedsSpace(t *testing.T) {
 	}
 }
 
-func TestTheBallastCannotBeCompressed(t *testing.T) {
+func TestBallastCannotBeCompressed(t *testing.T) {
 	files := newMemFS()
 	mustOpen(t, Config{fs: files})
 	content, err := files.ReadFile(volume.BallastFile)

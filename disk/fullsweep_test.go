@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestADiskThatIsFullFromAnyStepOnOpensClosesAndForgetsNothing(t *testing.T) {
+func TestFullDiskAtAnyStepStillOpensAndLosesNothing(t *testing.T) {
 	t.Parallel()
 	need, _ := stepsThatNeedRoom(t)
 	for _, step := range need {

@@ -21,7 +21,7 @@ func outlastPromises(t *testing.T, s *Store) {
 	}
 }
 
-func TestAPromiseForAHeadNeverExpires(t *testing.T) {
+func TestPromiseForAHeadNeverExpires(t *testing.T) {
 	for name, promise := range map[string]func(*testing.T, *Store) (wall int){
 		"a single ballot from a fast clock": func(t *testing.T, s *Store) int {
 			wall := nowWall() + int(time.Hour)
@@ -84,7 +84,7 @@ func TestFrequentPromisesForAHeadShareASync(t *testing.T) {
 	})
 }
 
-func TestAWriteBackDoesNotRaiseTheClockFloor(t *testing.T) {
+func TestWriteBackDoesNotRaiseTheClockFloor(t *testing.T) {
 	files, s := openTiny(t)
 	_, err := s.RegisterOrigin(7)
 	must(t, err)

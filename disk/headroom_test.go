@@ -47,7 +47,7 @@ func TestValuesLeaveHeadroom(t *testing.T) {
 	}
 }
 
-func TestALargeValueNeedsSpaceForTheJournalAndItsFile(t *testing.T) {
+func TestLargeValueNeedsSpaceForTheJournalAndItsFile(t *testing.T) {
 	const segment = 1 << 20
 	const size = 1 << 20
 	for spare, want := range map[uint64]error{size * 3 / 2: replication.ErrDiskFull, size * 5 / 2: nil} {
@@ -93,7 +93,7 @@ func TestJournalWritesThatTakeNoSpaceCauseNoRejection(t *testing.T) {
 }
 
 // The index rejects values like a full disk, before it runs out of space for keys.
-func TestAFullIndexRefusesValues(t *testing.T) {
+func TestFullIndexRefusesValues(t *testing.T) {
 	var room atomic.Int64
 	s := mustOpen(t, Config{Dir: t.TempDir(), freeIndexBytes: room.Load})
 	if err := s.Apply([]replication.Record{put("foo", 1, "bar")})[0].Err; !errors.Is(err, replication.ErrDiskFull) || !strings.Contains(err.Error(), "index") {
@@ -120,7 +120,7 @@ func awaitWritable(t *testing.T, s *Store) {
 }
 
 // The value comes from another client, and is in the same batch as the delete.
-func TestADeleteIsNotRefusedWithAValueOfItsKey(t *testing.T) {
+func TestDeleteIsNotRefusedWithAValueOfItsKey(t *testing.T) {
 	var room atomic.Int64
 	room.Store(headroomIndexBytes)
 	s := mustOpen(t, Config{fs: newMemFS(), freeIndexBytes: room.Load})
@@ -143,7 +143,7 @@ func TestADeleteIsNotRefusedWithAValueOfItsKey(t *testing.T) {
 
 // Writers must not wait for a file system that is searching for space, and recovery must not depend
 // on writes.
-func TestAFullDiskRefusesAtOnceAndRecoversByItself(t *testing.T) {
+func TestFullDiskRejectsWritesImmediatelyAndRecovers(t *testing.T) {
 	var free atomic.Uint64
 	s := mustOpen(t, Config{Dir: t.TempDir(), querySpace: func() (Space, error) { return Space{Free: free.Load(), Size: 1 << 40}, nil }})
 	refused := func(what string) {
@@ -203,7 +203,7 @@ func TestCheckpointsFreeTheSpaceOfRenewals(t *testing.T) {
 }
 
 // The short journal frees the space of earlier writes.
-func TestAFullDiskGetsAShortJournal(t *testing.T) {
+func TestFullDiskGetsAShortJournal(t *testing.T) {
 	room := Space{}
 	s := mustOpen(t, Config{fs: newMemFS(), segmentBytes: 4 << 10, CheckpointBytes: 1 << 20, querySpace: func() (Space, error) { return room, nil }})
 	for i := range 100 {
@@ -222,7 +222,7 @@ func TestAFullDiskGetsAShortJournal(t *testing.T) {
 }
 
 // Relogging many tombstones would use up the rest of the journal.
-func TestACheckpointWithoutSpaceLeavesTheJournalToDeletes(t *testing.T) {
+func TestCheckpointWithoutSpaceLeavesTheJournalToDeletes(t *testing.T) {
 	files, room := newMemFS(), Space{}
 	s := mustOpen(t, Config{fs: files, segmentBytes: 1 << 20, CheckpointBytes: 64 << 20, querySpace: func() (Space, error) { return room, nil }, noGoroutines: true})
 	graves := func(name string, n int) (records []replication.Record) {
@@ -267,7 +267,7 @@ func TestOverwritingTheJournalMayUseTheBallast(t *testing.T) {
 }
 
 // Otherwise other programs could stop checkpoints by filling the disk.
-func TestASnapshotMayUseTheBallast(t *testing.T) {
+func TestSnapshotMayUseTheBallast(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "bar"))
 	files.on = failsWith(syscall.ENOSPC, func(st step) bool {
@@ -309,7 +309,7 @@ func TestFilesAreSyncedBeforeValuesAreRefused(t *testing.T) {
 	}
 }
 
-func TestTheFreeSpaceIsQueriedLessOftenWhileThereIsPlenty(t *testing.T) {
+func TestFreeSpaceIsQueriedLessOftenWhileThereIsPlenty(t *testing.T) {
 	for free, want := range map[uint64]int{ampleBytes: 10, ampleBytes - 1: 100} {
 		synctest.Test(t, func(t *testing.T) {
 			asked := 0

@@ -77,7 +77,7 @@ func TestPendingRemovalsAndOverwritesAreNotAShortage(t *testing.T) {
 	}
 }
 
-func TestTheFlusherHurriesBeforeInodesRunOut(t *testing.T) {
+func TestFlushDoesNotPauseWhenInodesRunLow(t *testing.T) {
 	d := openInodeDisk(t, 3000, 1000)
 	apply(t, d.Store, d.records("new", 800, put)...)
 	if slack := d.flushSlack(); slack > 0 || !d.mustFlush() {
@@ -116,7 +116,7 @@ func TestWritesResumeWhileRemovalsRemain(t *testing.T) {
 	}
 }
 
-func TestReportedSpaceDoesNotEndAHiddenQuota(t *testing.T) {
+func TestHiddenQuotaAppliesDespiteReportedFreeSpace(t *testing.T) {
 	d := openInodeDisk(t, 0, 10_000)
 	apply(t, d.Store, d.records("new", 200, put)...)
 	d.files.on = failsWith(syscall.ENOSPC, func(s step) bool { return strings.HasPrefix(s.name, keysDir+"/") })
@@ -130,7 +130,7 @@ func TestReportedSpaceDoesNotEndAHiddenQuota(t *testing.T) {
 }
 
 // A write may replace a record while that record is being flushed.
-func TestTheBacklogCountsTheMissingFiles(t *testing.T) {
+func TestBacklogCountsTheMissingFiles(t *testing.T) {
 	d := openInodeDisk(t, 0, 10_000)
 	rapid.Check(t, func(t *rapid.T) {
 		write := func() {

@@ -17,7 +17,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-func TestAFileThatCannotBeWrittenStopsNothingElse(t *testing.T) {
+func TestFileThatCannotBeWrittenStopsNothingElse(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("long", 50)
 	deep := filepath.Join(t.TempDir(), "data")
@@ -64,7 +64,7 @@ func TestAFileThatCannotBeWrittenStopsNothingElse(t *testing.T) {
 	}
 }
 
-func TestAJournalOnlyRecordGetsItsFileLater(t *testing.T) {
+func TestJournalOnlyRecordGetsItsFileLater(t *testing.T) {
 	files := newMemFS()
 	odd := true
 	files.on = failsWith(syscall.EACCES, func(s step) bool { return odd && strings.HasPrefix(s.name, keyPath("foo")) })
@@ -92,7 +92,7 @@ func TestAJournalOnlyRecordGetsItsFileLater(t *testing.T) {
 
 // After a restart, the relogged drop would remove a record with an older version, which a node with
 // a slow clock may write.
-func TestADropIsNotReloggedDuringAWriteOfItsKey(t *testing.T) {
+func TestDropIsNotReloggedDuringAWriteOfItsKey(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 1))
 	drop(t, s, "foo", 1, true)
@@ -117,7 +117,7 @@ func TestADropIsNotReloggedDuringAWriteOfItsKey(t *testing.T) {
 }
 
 // The checkpoint must sync that file before it removes the segment.
-func TestARecordIsNotGivenUpWhileItsFileIsWritten(t *testing.T) {
+func TestRelogWaitsForAFlushOfItsRecord(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "value"))
 	e, _ := s.index.Find("foo")
@@ -141,7 +141,7 @@ func TestARecordIsNotGivenUpWhileItsFileIsWritten(t *testing.T) {
 	}
 }
 
-func TestADiskErrorIsNotAFileError(t *testing.T) {
+func TestDiskErrorIsNotAFileError(t *testing.T) {
 	s := &Store{volume: volumeOn(nil)}
 	for _, err := range []error{syscall.EIO, syscall.EROFS, syscall.ENODEV, errors.New("unknown")} {
 		if err := s.handleFileError(err); !errors.Is(err, replication.ErrReadOnly) {
@@ -152,7 +152,7 @@ func TestADiskErrorIsNotAFileError(t *testing.T) {
 
 // A temporary error loses nothing. After a lasting one, the record counts as damaged and
 // checkpoints continue.
-func TestAFailedReadOfTheJournalLosesNothing(t *testing.T) {
+func TestFailedReadOfTheJournalLosesNothing(t *testing.T) {
 	for name, test := range map[string]struct {
 		fails int
 		filed bool // the previous process has written the file

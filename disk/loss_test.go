@@ -11,7 +11,7 @@ import (
 
 // The store opens with all records that are in files or in complete frames. It reports a possible
 // loss until that is accepted.
-func TestAnUnreadableSectorOfTheJournalIsSurvived(t *testing.T) {
+func TestUnreadableSectorOfTheJournalIsSurvived(t *testing.T) {
 	for _, sector := range []int64{0, 1, 2, 10} { // the last one was never written to
 		synctest.Test(t, func(t *testing.T) {
 			files, s := openNew(t)

@@ -70,7 +70,7 @@ func killedStore(t *testing.T) (*memFS, storeContent) {
 
 // A checkpoint that has finished flushing may remove the segment from which a corrupt file is to be
 // replaced.
-func TestTheJournalsCopyOutlivesItsSegment(t *testing.T) {
+func TestRecordFromTheJournalOutlivesItsSegment(t *testing.T) {
 	files := newMemFS()
 	cfg := tiny(files)
 	s := mustOpen(t, cfg)
@@ -98,9 +98,9 @@ func TestTheJournalsCopyOutlivesItsSegment(t *testing.T) {
 	get("from the file")
 }
 
-// TestADamagedSnapshotCostsNothing damages the newer snapshot. There is another one, and the
+// TestOpenFallsBackFromACorruptSnapshot damages the newer snapshot. There is another one, and the
 // journal since then.
-func TestADamagedSnapshotCostsNothing(t *testing.T) {
+func TestOpenFallsBackFromACorruptSnapshot(t *testing.T) {
 	files, want := killedStore(t)
 	whole, _, _ := files.find(snapshotFileNames[1]) // the third generation
 	for n := range whole.data {
@@ -122,7 +122,7 @@ func TestADamagedSnapshotCostsNothing(t *testing.T) {
 }
 
 // This holds even if both snapshots are unreadable.
-func TestAnUnreadableSnapshotCostsNothing(t *testing.T) {
+func TestOpenFallsBackFromUnreadableSnapshots(t *testing.T) {
 	for unreadable, generation := range []uint64{3, 2, 0} {
 		files, want := killedStore(t)
 		files.onRead = func(name string) error {
@@ -141,7 +141,7 @@ func TestAnUnreadableSnapshotCostsNothing(t *testing.T) {
 }
 
 // That includes the seen set, which is at the start of each segment.
-func TestWithoutSnapshotsFilesAndJournalHaveEverything(t *testing.T) {
+func TestOpenRecoversAllDataWithoutSnapshots(t *testing.T) {
 	files, want := killedStore(t)
 	removeSnapshots(files)
 	s := mustOpen(t, tiny(files))
@@ -158,7 +158,7 @@ func TestWithoutSnapshotsFilesAndJournalHaveEverything(t *testing.T) {
 
 // A checkpoint must close its index snapshot whether it succeeds or not. Otherwise every write
 // would save entries for it.
-func TestNoCheckpointKeepsItsSnapshot(t *testing.T) {
+func TestCheckpointAlwaysClosesItsIndexSnapshot(t *testing.T) {
 	const keys = 4096
 	files, s := openNew(t)
 	fill(s.index, keys)
@@ -273,7 +273,7 @@ func TestFlushingIsDelayedOnlyUnderLoadAndWithSpace(t *testing.T) {
 	check("a checkpoint is due", false)
 }
 
-func TestAFlushStopsWhenWritersAreBack(t *testing.T) {
+func TestFlushStopsWhenWritersAreBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := newMemFS()
 		s, n := mustOpen(t, Config{fs: files}), 0
@@ -379,7 +379,7 @@ func TestCloseDoesNotWaitForAPause(t *testing.T) {
 	})
 }
 
-func TestAKeyWrittenManyTimesIsFlushedOnce(t *testing.T) {
+func TestKeyWrittenManyTimesIsFlushedOnce(t *testing.T) {
 	files, s := openNew(t)
 	for n := range 20 {
 		apply(t, s, put("hot", n+1, strings.Repeat("v", 20-n)))
@@ -401,7 +401,7 @@ func TestAKeyWrittenManyTimesIsFlushedOnce(t *testing.T) {
 	}
 }
 
-func TestTheJournalStaysBounded(t *testing.T) {
+func TestJournalStaysBounded(t *testing.T) {
 	files := newMemFS()
 	cfg := tiny(files)
 	s := mustOpen(t, cfg)
@@ -419,7 +419,7 @@ func TestTheJournalStaysBounded(t *testing.T) {
 	}
 }
 
-func TestAnIdleStoreWritesNothing(t *testing.T) {
+func TestIdleStoreWritesNothing(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "v"))
 	must(t, s.flushRound())
@@ -432,7 +432,7 @@ func TestAnIdleStoreWritesNothing(t *testing.T) {
 	must(t, s.Close())
 }
 
-func TestFilesFollowWithinASecond(t *testing.T) {
+func TestFlushWritesFilesWithinSeconds(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, Config{Dir: dir})
 	for n := range 3 {

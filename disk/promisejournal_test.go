@@ -84,7 +84,7 @@ func TestInfrequentPromisesLeaveNoHorizon(t *testing.T) {
 	})
 }
 
-func TestAFastClockDoesNotMoveTheHorizon(t *testing.T) {
+func TestFastClockDoesNotMoveTheHorizon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openTiny(t)
 		promiseFrequently(t, s, 3)
@@ -101,7 +101,7 @@ func TestAFastClockDoesNotMoveTheHorizon(t *testing.T) {
 }
 
 // Ballots from a slow clock stay below an old horizon, whose segment must then not be removed.
-func TestTheHorizonIsKeptWhilePromisesRelyOnIt(t *testing.T) {
+func TestHorizonIsKeptWhilePromisesRelyOnIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openTiny(t)
 		slow := promiseFrequently(t, s, 2)[1]
@@ -117,7 +117,7 @@ func TestTheHorizonIsKeptWhilePromisesRelyOnIt(t *testing.T) {
 	})
 }
 
-func TestAGracefulRestartKeepsExactlyThePromises(t *testing.T) {
+func TestGracefulRestartKeepsExactlyThePromises(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openTiny(t)
 		walls := promiseFrequently(t, s, 100)
@@ -156,7 +156,7 @@ func TestCloseKeepsTheHorizonIfItLacksFileHandles(t *testing.T) {
 	})
 }
 
-func TestAGracefulRestartKeepsTheHorizonOfACrash(t *testing.T) {
+func TestGracefulRestartKeepsTheHorizonOfACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openTiny(t)
 		walls := promiseFrequently(t, s, 10)
@@ -169,7 +169,7 @@ func TestAGracefulRestartKeepsTheHorizonOfACrash(t *testing.T) {
 }
 
 // Releases before 1.2.0 replace an entry that decodeDrop rejects by a promise for all keys.
-func TestAHorizonIsNotAValidPromise(t *testing.T) {
+func TestHorizonIsNotAValidPromise(t *testing.T) {
 	if key, _, err := decodeDrop(encodeHorizon(time.Now().UnixNano())); err == nil {
 		t.Errorf("a horizon decodes as a promise for %q", key)
 	}

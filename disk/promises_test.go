@@ -26,7 +26,7 @@ func isRefused(s *Store, key string, wall int) bool {
 }
 
 // The segments that contain the promise must be removed too.
-func TestAPromiseHoldsForItsTimeAndIsThenForgotten(t *testing.T) {
+func TestPromiseHoldsForItsTimeAndIsThenForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openTiny(t)
 		most := 0
@@ -92,7 +92,7 @@ func TestDamagedPromisesHoldForAllKeys(t *testing.T) {
 }
 
 // The combined promise must reject every record that one of the originals rejected.
-func TestTooManyPromisesBecomeOne(t *testing.T) {
+func TestPromisesAreMergedAboveTheirLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := mustOpen(t, tiny(newMemFS()))
 		now := int(time.Now().UnixNano())
@@ -119,7 +119,7 @@ func TestTooManyPromisesBecomeOne(t *testing.T) {
 	})
 }
 
-func TestADamagedRecordIsRepairedDespiteAPromise(t *testing.T) {
+func TestDamagedRecordIsRepairedDespiteAPromise(t *testing.T) {
 	_, s := openTiny(t)
 	apply(t, s, put("k", 1, "v"))
 	mustPromise(t, s, "k", 3)
@@ -138,7 +138,7 @@ func TestADamagedRecordIsRepairedDespiteAPromise(t *testing.T) {
 }
 
 // The test makes each step in turn run out of file handles.
-func TestAPromiseWithoutFileHandlesDoesNotFailTheStore(t *testing.T) {
+func TestPromiseWithoutFileHandlesDoesNotFailTheStore(t *testing.T) {
 	for failing, failed := 1, true; failed; failing++ {
 		files, s := openTiny(t)
 		steps := 0

@@ -28,7 +28,7 @@ func unreadable(files *memFS) *atomic.Pointer[error] {
 	return &cause
 }
 
-func TestATemporaryReadErrorLeavesNoDamage(t *testing.T) {
+func TestTemporaryReadErrorLeavesNoDamage(t *testing.T) {
 	for _, failure := range readErrors {
 		files := newMemFS()
 		cause := unreadable(files)
@@ -61,7 +61,7 @@ func TestATemporaryReadErrorLeavesNoDamage(t *testing.T) {
 }
 
 // Other nodes can send the record meanwhile, and it becomes readable again without a request.
-func TestALastingReadErrorIsDamageUntilAReadSucceeds(t *testing.T) {
+func TestLastingReadErrorIsDamageUntilAReadSucceeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := newMemFS()
 		cause := unreadable(files)
@@ -140,7 +140,7 @@ func TestFilesUnreadableAtOpenAreFoundLater(t *testing.T) {
 
 // The format 2 preview treated every read error as permanent damage. It wrote marked.zip after a
 // read of "marked" had failed with EIO.
-func TestAMarkOfDamageIsRemovedIfTheRecordIsIntact(t *testing.T) {
+func TestMarkOfDamageIsRemovedIfTheRecordIsIntact(t *testing.T) {
 	t.Parallel()
 	s, err := Open(Config{Dir: unpack(t, "marked.zip")})
 	if err != nil {

@@ -145,7 +145,7 @@ func TestSyncsMakeADiskSlowOnlyIfTheyOutlastARest(t *testing.T) {
 	})
 }
 
-func TestADiskWhoseReadsHangIsSlow(t *testing.T) {
+func TestDiskWhoseReadsHangIsSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var m readMeter
 		d := &limitedDisk{latency: time.Hour}

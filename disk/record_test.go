@@ -33,7 +33,7 @@ func drawRecord(t *rapid.T) replication.Record {
 
 func contentOf(r replication.Record) []byte { return encodeRecord(r)[1:] }
 
-func TestRecordsReadBackTheSame(t *testing.T) {
+func TestRecordsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := drawRecord(t)
 		got, err := parseRecord(contentOf(want))
@@ -43,7 +43,7 @@ func TestRecordsReadBackTheSame(t *testing.T) {
 	})
 }
 
-func TestAnyFlippedBitIsNoticed(t *testing.T) {
+func TestRecordChecksumDetectsAnyFlippedBit(t *testing.T) {
 	data := contentOf(put("foo", 1, "value"))
 	for bit := range 8 * len(data) {
 		data[bit/8] ^= 1 << (bit % 8)
@@ -54,7 +54,7 @@ func TestAnyFlippedBitIsNoticed(t *testing.T) {
 	}
 }
 
-func TestNoHeaderIsLongerThanTheLongest(t *testing.T) {
+func TestRecordHeaderStaysWithinItsMaximumLength(t *testing.T) {
 	for _, c := range []string{"\x00", "\U0010ffff", "\"", "ü"} {
 		r := replication.Record{
 			Key: strings.Repeat("k", replication.MaxKeyBytes),

@@ -34,7 +34,7 @@ func openFilled(t *testing.T, isNeeded bool) *Store {
 	return s
 }
 
-func TestANewStoreCanPromiseOnAFullDisk(t *testing.T) {
+func TestNewStoreCanPromiseOnAFullDisk(t *testing.T) {
 	files := newMemFS()
 	s := mustOpen(t, Config{fs: files, segmentBytes: 1 << 20, noGoroutines: true})
 	files.on = func(next step) error {
@@ -51,7 +51,7 @@ func isRejectedAsFull(s *Store, r replication.Record) bool {
 	return errors.Is(s.Apply([]replication.Record{r})[0].Err, replication.ErrDiskFull)
 }
 
-func TestHeadsLeaveTheReserveAloneWhileOtherMembersHaveSpace(t *testing.T) {
+func TestHeadsDoNotUseTheReserveWhileOtherMembersHaveSpace(t *testing.T) {
 	s := openFilled(t, false)
 	for n := 3; !isRejectedAsFull(s, put(headKey, n, fmt.Sprintf("%020000d", n))); n++ {
 	}
@@ -59,7 +59,7 @@ func TestHeadsLeaveTheReserveAloneWhileOtherMembersHaveSpace(t *testing.T) {
 	apply(t, s, put(headKey, 1000, strings.Repeat("h", int(s.segmentBytes/2))))
 }
 
-func TestTheReserveStopsCommitsBeforeRepairsAndDeletes(t *testing.T) {
+func TestReserveStopsCommitsBeforeRepairsAndDeletes(t *testing.T) {
 	for _, size := range []int{20 << 10, 400 << 10} { // up to half a segment, like the usual limit of a head
 		s := openFilled(t, true)
 		head := func(n int) replication.Record { return put(headKey, n, fmt.Sprintf("%0*d", size, n)) }

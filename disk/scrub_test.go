@@ -51,7 +51,7 @@ func TestScrubFindsDamageWithoutReads(t *testing.T) {
 	}
 }
 
-func TestScrubReadsEverythingInAPeriodAndNoFaster(t *testing.T) {
+func TestScrubReadsEachFileOncePerPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openNew(t)
 		const keys = 3 * scrubBatch / 2
@@ -99,7 +99,7 @@ func (r *readsOf) ReadFile(name string) ([]byte, error) {
 }
 
 // Otherwise a process that is restarted every day would read the same first keys again and again.
-func TestScrubBeginsAnywhere(t *testing.T) {
+func TestScrubStartsAtARandomKey(t *testing.T) {
 	s := mustOpen(t, Config{fs: newMemFS()})
 	if got := s.randomKey(); got != "" {
 		t.Errorf("without keys: got %q", got)
@@ -117,7 +117,7 @@ func TestScrubBeginsAnywhere(t *testing.T) {
 	}
 }
 
-func TestScrubIsEndedByClose(t *testing.T) {
+func TestCloseStopsTheScrub(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, err := Open(Config{fs: newMemFS()})
 		if err != nil {
@@ -131,7 +131,7 @@ func TestScrubIsEndedByClose(t *testing.T) {
 	})
 }
 
-func TestScrubIsNoBurdenForLargeValues(t *testing.T) {
+func TestScrubPausesLongerAfterLargeValues(t *testing.T) {
 	s := mustOpen(t, Config{fs: newMemFS()})
 	if got, want := s.scrubPause(100*scrubBytes), 100*time.Second; got != want {
 		t.Errorf("a record that takes the disk long: got a pause of %v, want %v", got, want)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestRoomAtReportsSpace(t *testing.T) {
+func TestSpaceAtReportsFreeSpace(t *testing.T) {
 	room, err := SpaceAt(t.TempDir())
 	if err != nil || room.Size == 0 || room.Free > room.Size || room.FreeFiles > room.Files {
 		t.Errorf("got %+v, %v, want some room", room, err)

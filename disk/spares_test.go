@@ -32,7 +32,7 @@ func countSpares(t *testing.T, files *memFS) int {
 	return len(slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "spare") }))
 }
 
-func TestABusyStoreFillsNoSegmentsWithZeros(t *testing.T) {
+func TestBusyStoreFillsNoSegmentsWithZeros(t *testing.T) {
 	for _, late := range []int64{0, 768 << 10} {
 		files, created := newMemFS(), 0
 		_, round := busyStore(t, files, new(Space), late)
@@ -51,7 +51,7 @@ func TestABusyStoreFillsNoSegmentsWithZeros(t *testing.T) {
 	}
 }
 
-func TestSparesGiveTheirSpaceBack(t *testing.T) {
+func TestSpareSegmentsAreRemovedWhenSpaceIsShort(t *testing.T) {
 	for name, test := range map[string]struct {
 		act  func(t *testing.T, s *Store, files *memFS, room *Space) *memFS
 		want int

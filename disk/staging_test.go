@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestTheStagingFileNeverCausesAShortage(t *testing.T) {
+func TestStagingFileNeverCausesAShortage(t *testing.T) {
 	for name, needSpace := range map[string]func(*Store){
 		"check": (*Store).CheckDisk,
 		"value": func(s *Store) { apply(t, s, put("k", 1, "v")) },

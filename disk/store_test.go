@@ -202,7 +202,7 @@ func apply(t *testing.T, s *Store, records ...replication.Record) {
 	}
 }
 
-func TestTheDirectoryCanBeReadByPeople(t *testing.T) {
+func TestDataDirectoryIsHumanReadableAndPrivate(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, Config{Dir: filepath.Join(dir, "made", "on", "demand")})
 	apply(t, s, put("foo", 1, "some value\n"))
@@ -235,7 +235,7 @@ func TestTheDirectoryCanBeReadByPeople(t *testing.T) {
 	}
 }
 
-func TestANodeKeepsItsIDAndNoTwoShareOne(t *testing.T) {
+func TestNodeKeepsItsIDAndNoTwoShareOne(t *testing.T) {
 	files := newMemFS()
 	first := mustOpen(t, Config{fs: files})
 	id := first.NodeID()
@@ -248,7 +248,7 @@ func TestANodeKeepsItsIDAndNoTwoShareOne(t *testing.T) {
 	}
 }
 
-func TestASecondOpenNamesTheProcessThatHasTheDirectory(t *testing.T) {
+func TestSecondOpenNamesTheProcessThatHasTheDirectory(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, Config{Dir: dir})
 	_, err := Open(Config{Dir: dir})
@@ -260,7 +260,7 @@ func TestASecondOpenNamesTheProcessThatHasTheDirectory(t *testing.T) {
 	mustOpen(t, Config{Dir: dir})
 }
 
-func TestForeignDirectoriesAreLeftAlone(t *testing.T) {
+func TestOpenRejectsForeignDirectoriesUnchanged(t *testing.T) {
 	listing := func(dir string) (names []string) {
 		for _, pattern := range []string{"*", "*/*"} {
 			found, _ := filepath.Glob(filepath.Join(dir, pattern))
@@ -292,7 +292,7 @@ func TestForeignDirectoriesAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestANewVolumeWithLostAndFoundIsBlank(t *testing.T) {
+func TestNewVolumeWithLostAndFoundIsBlank(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "lost+found"), 0o700))
 	mustOpen(t, Config{Dir: dir})
@@ -349,7 +349,7 @@ func TestDamagedFilesAreUnknownUntilWrittenAgain(t *testing.T) {
 	}
 }
 
-func TestAFileThatIsGoneIsDamageNotAbsence(t *testing.T) {
+func TestGetReportsAMissingFileAsCorrupt(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "value"))
 	checkpointAll(t, s)
@@ -360,7 +360,7 @@ func TestAFileThatIsGoneIsDamageNotAbsence(t *testing.T) {
 }
 
 // A segment of the journal that has its name already must not be lost for lack of a file handle.
-func TestANewSegmentNeedsNoFileHandleForItsDirectory(t *testing.T) {
+func TestNewSegmentNeedsNoFileHandleForItsDirectory(t *testing.T) {
 	files, s := openNew(t)
 	files.onRead = func(name string) error {
 		if name == journalDir {
@@ -410,7 +410,7 @@ func TestBeingOutOfFileHandlesIsNeitherDamageNorADiskError(t *testing.T) {
 	apply(t, s, put("foo", 2, "value"))
 }
 
-func TestStrayFilesAmongTheKeysAreLeftAlone(t *testing.T) {
+func TestOpenIgnoresStrayFiles(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "value"))
 	must(t, s.Close())
@@ -426,7 +426,7 @@ func TestStrayFilesAmongTheKeysAreLeftAlone(t *testing.T) {
 	}
 }
 
-func TestADiskErrorFailsTheStoreUntilRestart(t *testing.T) {
+func TestDiskErrorFailsTheStoreUntilRestart(t *testing.T) {
 	for _, tc := range []struct {
 		op  string
 		err error
@@ -489,7 +489,7 @@ func TestADiskErrorFailsTheStoreUntilRestart(t *testing.T) {
 	}
 }
 
-func TestADiskErrorInACheckpointFailsTheStoreAndLosesNothing(t *testing.T) {
+func TestDiskErrorInACheckpointFailsTheStoreAndLosesNothing(t *testing.T) {
 	for _, tc := range []struct {
 		op, name string
 		err      error
@@ -536,8 +536,8 @@ func (n *memNode) used() int {
 	return bytes
 }
 
-// TestAFullDiskRefusesValuesUntilKeysAreDeleted limits the size of the disk.
-func TestAFullDiskRefusesValuesUntilKeysAreDeleted(t *testing.T) {
+// TestFullDiskRefusesValuesUntilKeysAreDeleted limits the size of the disk.
+func TestFullDiskRefusesValuesUntilKeysAreDeleted(t *testing.T) {
 	files := newMemFS()
 	var room int
 	var mu sync.Mutex
@@ -632,7 +632,7 @@ func TestGetDoesNotReturnARecordBeforeItIsDurable(t *testing.T) {
 }
 
 // The key is overwritten, and also deleted and its tombstone dropped, during the reads.
-func TestAReaderRacingWithWritersGetsWholeRecords(t *testing.T) {
+func TestReaderRacingWithWritersGetsWholeRecords(t *testing.T) {
 	s := mustOpen(t, Config{Dir: t.TempDir()})
 	value := func(n int) string { return strings.Repeat(fmt.Sprint(n), 1000*(1+n%3)) }
 	apply(t, s, put("kept", 1, value(1)))
@@ -665,7 +665,7 @@ func TestAReaderRacingWithWritersGetsWholeRecords(t *testing.T) {
 	readers.Wait()
 }
 
-func TestTheClockFloorIsWhatThisNodeStampedBefore(t *testing.T) {
+func TestClockFloorCoversEarlierWritesOfThisNode(t *testing.T) {
 	files := newMemFS()
 	begin := func(s *Store, origin uint64, want int64) {
 		t.Helper()
@@ -742,7 +742,7 @@ func TestStateIsKeptByName(t *testing.T) {
 	}
 }
 
-func TestCloseWaitsAndIsFinal(t *testing.T) {
+func TestCloseWaitsAndRejectsLaterCalls(t *testing.T) {
 	files, s := openNew(t)
 	inSync, proceed := make(chan struct{}), make(chan struct{})
 	var once sync.Once
@@ -805,7 +805,7 @@ func TestInvalidRecordsAreRefused(t *testing.T) {
 }
 
 // Fifty new nodes on one disk would wait for segments that none of them needs yet.
-func TestAnEmptyStoreHasOneSegmentAndTheNextOneIsThereInTime(t *testing.T) {
+func TestEmptyStoreHasOneSegmentAndTheNextOneIsThereInTime(t *testing.T) {
 	files := newMemFS()
 	s := mustOpen(t, Config{fs: files, noGoroutines: true})
 	for _, want := range []int{1, 2} {
@@ -817,7 +817,7 @@ func TestAnEmptyStoreHasOneSegmentAndTheNextOneIsThereInTime(t *testing.T) {
 	}
 }
 
-func TestARecordThatIsReplacedDuringACheckpointNeedsNoFile(t *testing.T) {
+func TestRecordThatIsReplacedDuringACheckpointNeedsNoFile(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "old"))
 	ended, err := s.journal.Rotate()

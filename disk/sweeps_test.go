@@ -46,25 +46,25 @@ func TestACrashOrErrorAtAnyStepLosesNothingAcknowledgedOrRead(t *testing.T) {
 // removed from the source:
 //
 //   - journal entry: crash sweeps; test/power
-//   - zeros of a new segment: TestADiskThatIsFullAtAnyStepOfABlankSegmentHasNotFailed
+//   - zeros of a new segment: TestPrepareRecoversFromAFullDiskAtAnyStep
 //   - header and name of a segment: crash sweeps; test/power
-//   - Open (names of segments): TestASegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo
-//   - Open (last frame): crash sweeps; TestAnUnsyncedEntryIsDurableOnceItIsRead
+//   - Open (names of segments): TestSegmentWithAnUnsyncedNameIsDurableOnceItIsWrittenTo
+//   - Open (last frame): crash sweeps; TestUnsyncedEntryIsDurableOnceItIsRead
 //   - checkpoint (all files): crash sweeps; test/power
 //   - snapshot (contents, name): crash sweeps
-//   - Open without a snapshot (all files): TestARecordThatIsOnlyInItsFileIsDurableOnceItIsRead
-//   - Open (top-level names, before and after directories are created): crash sweeps; TestADirectoryThatIsMissingIsDurableOnceItIsWrittenTo
+//   - Open without a snapshot (all files): TestRecordThatIsOnlyInItsFileIsDurableOnceItIsRead
+//   - Open (top-level names, before and after directories are created): crash sweeps; TestDirectoryThatIsMissingIsDurableOnceItIsWrittenTo
 //   - Open (names in state): crash sweeps
 //   - format, node id, state (contents): crash sweeps; test/power
 //   - node id, state (names): crash sweeps
-//   - format (when it rises): TestACrashAtAnyStepLosesNoRenewal; TestARecordOfADatabaseNeedsFormat4
-//   - ballast (contents): TestABallastWithoutSpaceAtItsSyncIsNone
+//   - format (when it rises): TestACrashAtAnyStepLosesNoRenewal; TestRecordOfADatabaseNeedsFormat4
+//   - ballast (contents): TestBallastThatFailsToSyncMeansDiskFull
 //   - a key file, where files are synced individually: TestAPowerCutBehindFUSELosesNothingAcknowledged in test/power
 //   - lock, where directory syncs may have no effect: the same test
-//   - archiving (all files): TestAnArchiveMadeOnAFullDiskIsComplete
+//   - archiving (all files): TestArchiveMadeOnAFullDiskIsComplete
 //   - archiving (contents of intent and floor, directory names, moves, floor): crash sweeps
-//   - archiving (removal of the intent): TestAFinishedIntentDoesNotComeBack
-//   - marking an archive as merged (contents and name): TestAnArchiveStaysSettled
+//   - archiving (removal of the intent): TestArchiveIntentIsNotRestoredByAPowerCut
+//   - marking an archive as merged (contents and name): TestArchiveStaysSettledAfterARestart
 //   - name of a new data directory: TestTheNameOfANewDataDirectoryIsSynced in test/power
 //
 // The sync of the intent file's name is redundant, because the directory aside is created right

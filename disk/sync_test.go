@@ -182,7 +182,7 @@ func (m *syncModel) check(t *rapid.T) {
 	}
 }
 
-func TestDigestAndLackingAgreeWithAScan(t *testing.T) {
+func TestDigestAndLackingMatchAScan(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &syncModel{
 			files: newMemFS(),
@@ -197,7 +197,7 @@ func TestDigestAndLackingAgreeWithAScan(t *testing.T) {
 
 // No correct node uses a dot twice, but the store must tolerate it; see dotEntry.compare in package
 // index.
-func TestADotInTwoRecordsLosesNone(t *testing.T) {
+func TestLackingReturnsBothRecordsWithTheSameDot(t *testing.T) {
 	s := mustOpen(t, Config{fs: newMemFS()})
 	apply(t, s, put("a", 1, "v"), put("b", 1, "v"))
 	if got, complete := s.Lacking(new(seen.Set)); !slices.Equal(got, []string{"a", "b"}) || !complete {
@@ -244,8 +244,8 @@ func TestUnitedDotsAreSeenOnceTheyAreDurable(t *testing.T) {
 	}
 }
 
-// TestUniteAmongWritersForgetsNothing runs checkpoints all the time.
-func TestUniteAmongWritersForgetsNothing(t *testing.T) {
+// TestUniteLosesNoDotsDuringConcurrentWrites runs checkpoints all the time.
+func TestUniteLosesNoDotsDuringConcurrentWrites(t *testing.T) {
 	files, s := openTiny(t)
 	var all sync.WaitGroup
 	const rounds = 40
@@ -282,7 +282,7 @@ func TestUniteAmongWritersForgetsNothing(t *testing.T) {
 
 // Another node may report a write of this node before it is durable here. That must not hide its
 // timestamp from the clock floor.
-func TestTheFloorCoversAWriteWhoseDotCameBackFirst(t *testing.T) {
+func TestClockFloorCoversAWriteThatAPeerReportedFirst(t *testing.T) {
 	files, s := openNew(t)
 	if _, err := s.RegisterOrigin(7); err != nil {
 		t.Fatal(err)
@@ -296,10 +296,10 @@ func TestTheFloorCoversAWriteWhoseDotCameBackFirst(t *testing.T) {
 	}
 }
 
-// TestAKeyThatIsFetchedCostsTheSameAmongMany is about a node that fetches missed records in the
+// TestFetchAndReplayAllocateLinearly is about a node that fetches missed records in the
 // order of their keys, so that nearly every write leaves a gap in the seen set, and about the next
 // process, which replays them. It counts allocated bytes: any copying shows there.
-func TestAKeyThatIsFetchedCostsTheSameAmongMany(t *testing.T) {
+func TestFetchAndReplayAllocateLinearly(t *testing.T) {
 	perKey := func(keys int) (fetch, open float64) {
 		cfg := Config{Dir: t.TempDir(), noGoroutines: true, CheckpointBytes: 1 << 40, segmentBytes: 1 << 16}
 		s, err := Open(cfg)
@@ -353,7 +353,7 @@ func fill(x *index.Index, n int) {
 
 // The record is durable but not indexed yet. If a checkpoint missed it, it would be neither in the
 // snapshot nor in later segments after a crash. A promise must also either return or reject it.
-func TestNothingMissesARecordThatIsNotInTheIndexYet(t *testing.T) {
+func TestCheckpointAndPromiseSeeADurableRecordBeforeItIsIndexed(t *testing.T) {
 	for name, isFound := range map[string]func(s *Store) (bool, error){
 		"snapshot": func(s *Store) (bool, error) {
 			snapshot, err := s.rotateJournal()

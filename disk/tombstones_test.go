@@ -14,7 +14,7 @@ import (
 )
 
 // This holds even without snapshots, and after many segments were removed.
-func TestATombstoneNeedsNoFile(t *testing.T) {
+func TestTombstoneNeedsNoFile(t *testing.T) {
 	const n = maxBatch + 1 // more than one batch
 	files := newMemFS()
 	s := mustOpen(t, Config{fs: files, segmentBytes: 1 << 20})
@@ -51,7 +51,7 @@ func TestATombstoneNeedsNoFile(t *testing.T) {
 }
 
 // Relogging would bring the tombstone back.
-func TestADroppedTombstoneIsNotRelogged(t *testing.T) {
+func TestDroppedTombstoneIsNotRelogged(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, tombstone("foo", 1), tombstone("bar", 2))
 	drop(t, s, "foo", 1, true)
@@ -177,7 +177,7 @@ func TestSetAsideSyncsInBetween(t *testing.T) {
 }
 
 // The next process must remove the file too, although its snapshot already has the tombstone.
-func TestAFileThatCouldNotBeRemovedIsRemovedLaterOn(t *testing.T) {
+func TestFileThatCouldNotBeRemovedIsRemovedLaterOn(t *testing.T) {
 	for _, checkpoints := range []int{0, 1, 3} {
 		files, s := openNew(t)
 		apply(t, s, put("foo", 1, "value"))
@@ -201,7 +201,7 @@ func TestAFileThatCouldNotBeRemovedIsRemovedLaterOn(t *testing.T) {
 }
 
 // An earlier release may have left such files behind.
-func TestTheScrubRemovesFilesOfDeletedKeys(t *testing.T) {
+func TestScrubRemovesFilesOfDeletedKeys(t *testing.T) {
 	files, s := openNew(t)
 	apply(t, s, put("foo", 1, "value"))
 	checkpointAll(t, s)

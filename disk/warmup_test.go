@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/disk/index"
 )
 
-func TestTheWarmUpSelectsTheNewestValuesThatFit(t *testing.T) {
+func TestWarmUpSelectsTheNewestValuesThatFit(t *testing.T) {
 	const fileBytes = 4096 + inodeCacheBytes
 	var entries []index.Entry
 	for _, wall := range []int64{3, 9, 1, 7, 5, 8, 2, 6, 4} {
@@ -81,7 +81,7 @@ func TestOnlyAnOverloadYieldsToTheWarmUp(t *testing.T) {
 	}
 }
 
-func TestAWarmUpWithPriorityDoesNotMakeTheDiskSlow(t *testing.T) {
+func TestWarmUpWithPriorityDoesNotMakeTheDiskSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Store
 		defer s.beginPriority(t.Context())()

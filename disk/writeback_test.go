@@ -112,7 +112,7 @@ func TestPortionsAdaptToTheDisk(t *testing.T) {
 	}
 }
 
-func TestATrialIgnoresFilesThatACheckpointHasSynced(t *testing.T) {
+func TestTrialIgnoresFilesThatACheckpointHasSynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 4 * portionFiles
 		files, s := openNew(t)
@@ -132,7 +132,7 @@ func TestATrialIgnoresFilesThatACheckpointHasSynced(t *testing.T) {
 	})
 }
 
-func TestATrialIgnoresTheWriteTimeOfSyncedFiles(t *testing.T) {
+func TestTrialIgnoresTheWriteTimeOfSyncedFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const fileTime = slowFileTime / 10
 		_, s := openNew(t)
@@ -164,7 +164,7 @@ func TestSmallFlushesShareAPortion(t *testing.T) {
 	})
 }
 
-func TestALightLoadLeavesASlowDiskMostlyIdle(t *testing.T) {
+func TestLightLoadLeavesASlowDiskMostlyIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files, s := openNew(t)
 		d := modelledDisk{mergedTime: 4 * time.Millisecond, randomTime: 4 * time.Millisecond}
@@ -211,7 +211,7 @@ func flushBesideWrites(t *testing.T, cfg Config, write func(*Store)) (*Store, *m
 	return s, d
 }
 
-func TestALightLoadNeitherStopsAFlushNorWaitsForLargePortions(t *testing.T) {
+func TestLightLoadNeitherStopsAFlushNorWaitsForLargePortions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		n := 30_000
@@ -236,7 +236,7 @@ func TestALightLoadNeitherStopsAFlushNorWaitsForLargePortions(t *testing.T) {
 	})
 }
 
-func TestAGentleFlushSpeedsUpWhenTheWritesEnd(t *testing.T) {
+func TestGentleFlushSpeedsUpWhenWritesStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		_, d := flushBesideWrites(t, Config{}, func(*Store) {})
@@ -246,7 +246,7 @@ func TestAGentleFlushSpeedsUpWhenTheWritesEnd(t *testing.T) {
 	})
 }
 
-func TestADueCheckpointEndsAGentleFlush(t *testing.T) {
+func TestCheckpointInterruptsAGentleFlush(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 30_000
 		leftAtCheckpoint := 0
@@ -267,7 +267,7 @@ func TestADueCheckpointEndsAGentleFlush(t *testing.T) {
 	})
 }
 
-func TestAPortionIsSmallAfterAChangeOfTheMethod(t *testing.T) {
+func TestPortionIsSmallAfterAChangeOfTheMethod(t *testing.T) {
 	p := portions{step: trialEmptied + 1, files: portionFiles}
 	p.emptiesFiles.Store(true)
 	p.truncateTime.Store(int64(time.Second))
@@ -278,7 +278,7 @@ func TestAPortionIsSmallAfterAChangeOfTheMethod(t *testing.T) {
 	}
 }
 
-func TestARestDelaysOnlyWritesThatAreNotDue(t *testing.T) {
+func TestRestDelaysOnlyWritesThatAreNotDue(t *testing.T) {
 	for name, endRest := range map[string]func(*testing.T, *Store){
 		"idle store":    func(*testing.T, *Store) { time.Sleep(restIdleTime) }, // until the store counts as idle
 		"large backlog": func(t *testing.T, s *Store) { applyMany(t, s, maxRestRecords, 10, shortValue) },
@@ -315,7 +315,7 @@ func openForEmptying(t *testing.T) (*memFS, *Store) {
 	return files, s
 }
 
-func TestAnEmptiedFileLosesNothing(t *testing.T) {
+func TestEmptiedFileLosesNothing(t *testing.T) {
 	files, s := openForEmptying(t)
 	checkWhileEmpty := func() {
 		file, _, _ := files.find(keyPath("key"))
@@ -346,7 +346,7 @@ func TestAnEmptiedFileLosesNothing(t *testing.T) {
 	checkValue(t, cutPower(t, files), "after the disk has space again", "key", "new")
 }
 
-func TestAFileIsNotEmptiedUnlessItCanBeRestored(t *testing.T) {
+func TestFileIsNotEmptiedUnlessItCanBeRestored(t *testing.T) {
 	for name, prepare := range map[string]func(*memFS, *Store){
 		"full disk": func(_ *memFS, s *Store) { _ = s.volume.SetFull(replication.ErrDiskFull) },
 		"unreadable journal": func(files *memFS, s *Store) {

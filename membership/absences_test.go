@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestAVacancyInheritsTheDowntimeOfItsMember(t *testing.T) {
+func TestVacancyInheritsTheDowntimeOfItsMember(t *testing.T) {
 	m, _ := alone(t)
 	addMembers(t, m, "6", "7")
 	change, _ := m.ledger.Roster().Vacate(nodeID("6"))

@@ -142,7 +142,7 @@ func replaceUnreachableMembers(t *testing.T, f *fleet, s uint64) {
 	watchClusters(t, 10*pace, clusterID, slices.Concat(old, replacements)...)
 }
 
-func TestASizedClusterFormsWhenItsLastNodeStarts(t *testing.T) {
+func TestSizedClusterFormsWhenItsLastNodeStarts(t *testing.T) {
 	for _, how := range []string{"seeds", "mDNS"} {
 		membertest.Simulate(t, func(t *testing.T) {
 			net := newNetwork()
@@ -174,7 +174,7 @@ func TestASizedClusterFormsWhenItsLastNodeStarts(t *testing.T) {
 }
 
 // A DNS name lists only the node itself while all other machines are unhealthy.
-func TestAGuardedNodeThatIsItsOnlySeedWaits(t *testing.T) {
+func TestGuardedNodeThatIsItsOnlySeedWaits(t *testing.T) {
 	for why, guard := range map[string]option{"only 1 of the 3": sized(3), "--join-only is set": joinOnly()} {
 		membertest.Simulate(t, func(t *testing.T) {
 			own := newAddresses(1)
@@ -185,7 +185,7 @@ func TestAGuardedNodeThatIsItsOnlySeedWaits(t *testing.T) {
 	}
 }
 
-func TestADeadSeedOfAnyNodePreventsBootstrapUntilOverridden(t *testing.T) {
+func TestDeadSeedOfAnyNodePreventsBootstrapUntilOverridden(t *testing.T) {
 	for _, lister := range []int{0, 2} { // the founder, and another node
 		membertest.Simulate(t, func(t *testing.T) {
 			net := newNetwork()
@@ -228,7 +228,7 @@ func TestTwoGroupsThatListEachOtherFormOneCluster(t *testing.T) {
 
 // The founder is paused or killed at each point in time from its start until the cluster has formed.
 // The other nodes are enough for a cluster of their own.
-func TestAnInterruptedFounderLeavesOneCluster(t *testing.T) {
+func TestInterruptedFounderLeavesOneCluster(t *testing.T) {
 	for step := range 16 {
 		membertest.Simulate(t, func(t *testing.T) {
 			net := newNetwork()
@@ -271,7 +271,7 @@ func TestJoinOnlyNodesLeaveBootstrappingToAnotherNode(t *testing.T) {
 	}
 }
 
-func TestARemovedNodePreventsBootstrap(t *testing.T) {
+func TestRemovedNodePreventsBootstrap(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -285,7 +285,7 @@ func TestARemovedNodePreventsBootstrap(t *testing.T) {
 }
 
 // A package starts the node once before the machine is configured.
-func TestAnUnusedSingleNodeClusterCountsAsEmpty(t *testing.T) {
+func TestUnusedSingleNodeClusterCountsAsEmpty(t *testing.T) {
 	written := func(n *node) { n.config.Writes = func() uint64 { return 1 } }
 	for name, c := range map[string]struct {
 		options []option

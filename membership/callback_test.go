@@ -10,7 +10,7 @@ import (
 	"github.com/protocol7/snakes/membership"
 )
 
-func TestAReplicaJoinsOnlyOnceHalfOfTheMembersCanReachIt(t *testing.T) {
+func TestReplicaJoinsOnlyOnceHalfOfTheMembersCanReachIt(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, _, _, _ *node) {
 		net.Lose(func(message string) bool {
 			return strings.Contains(message, `"ping"`) && (strings.Contains(message, "from-b") || strings.Contains(message, "from-c"))
@@ -29,7 +29,7 @@ func TestAReplicaJoinsOnlyOnceHalfOfTheMembersCanReachIt(t *testing.T) {
 	}, func(n *node) { n.config.Settings = "from-" + n.config.Name })
 }
 
-func TestAnUnreachableReplicaCanBeForgottenAlthoughItGossips(t *testing.T) {
+func TestUnreachableReplicaCanBeForgottenAlthoughItGossips(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, _ *network, a, b, c, r *node) {
 		if err := a.Forget(t.Context(), "r", false); !errors.Is(err, membership.ErrMemberAlive) {
 			t.Fatalf("got %v for a reachable replica", err)
@@ -47,7 +47,7 @@ func TestAnUnreachableReplicaCanBeForgottenAlthoughItGossips(t *testing.T) {
 	})
 }
 
-func TestAReplicaProbesAnotherThatFailsRequests(t *testing.T) {
+func TestReplicaProbesAnotherThatFailsRequests(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, _, _, r *node) {
 		s := net.start(t, named("s"), seedsOf(a), asReplica)
 		await(t, "3: a=alive b=alive c=alive r=alive s=alive", r)

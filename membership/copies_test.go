@@ -18,7 +18,7 @@ import (
 
 // Machines cloned from one image start in random order within a few seconds. Each but the first has
 // one of the others as its seed.
-func TestCopiesBecomeOneClusterInAnyOrder(t *testing.T) {
+func TestClonesFormOneClusterInAnyOrder(t *testing.T) {
 	for seed := range seed.Series(25) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			membertest.Simulate(t, func(t *testing.T) { startCopies(t, rand.New(rand.NewPCG(seed, 0))) })
@@ -110,7 +110,7 @@ func awaitNewID(t *testing.T, n *node, ended chan struct{}) option {
 
 // The last clone has no seeds, but is the seed of another clone. After yielding its id, it must
 // find the cluster as a new node without seeds.
-func TestACopyThatAClusterWasToldToJoinJoinsIt(t *testing.T) {
+func TestCloneJoinsTheClusterThatListsItAsASeed(t *testing.T) {
 	for name, hasID := range map[string]bool{"the node with the id was told": true, "another node was told": false} {
 		t.Run(name, func(t *testing.T) {
 			membertest.Simulate(t, func(t *testing.T) {
@@ -149,7 +149,7 @@ func TestACopyThatAClusterWasToldToJoinJoinsIt(t *testing.T) {
 
 // Each clone is the only member of a cluster that has a learner. If both yielded, only learners
 // would remain, and they can neither promote a member nor bootstrap a cluster.
-func TestOfTwoCopiesThatAreRefusedAtOnceOneStays(t *testing.T) {
+func TestOneOfTwoConcurrentlyRejectedClonesStays(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		image := net.makeImage(t, "image")
@@ -171,7 +171,7 @@ func TestOfTwoCopiesThatAreRefusedAtOnceOneStays(t *testing.T) {
 
 // A third node meets a clone without a cluster first, and then one with a cluster. If the latter
 // yielded, its learners would wait for a member forever.
-func TestACloneWithAClusterIsNotRejectedForOneWithout(t *testing.T) {
+func TestCloneWithAClusterIsNotRejectedForOneWithout(t *testing.T) {
 	for name, losesClaims := range map[string]bool{"claims arrive": false, "claims are lost": true} {
 		t.Run(name, func(t *testing.T) {
 			membertest.Simulate(t, func(t *testing.T) {
@@ -199,7 +199,7 @@ func TestACloneWithAClusterIsNotRejectedForOneWithout(t *testing.T) {
 }
 
 // The clone wins the election. Nodes that joined its cluster would lose their only member.
-func TestACloneThatHasYieldedBootstrapsNoCluster(t *testing.T) {
+func TestCloneThatHasYieldedBootstrapsNoCluster(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		image := net.makeImage(t, "image")
@@ -218,7 +218,7 @@ func TestACloneThatHasYieldedBootstrapsNoCluster(t *testing.T) {
 
 // The members dial a dead member's address, at which someone now experiments with a copy of the
 // data. That address is not a seed, so the copy stays separate.
-func TestACopyAtTheAddressOfADeadMemberStaysByItself(t *testing.T) {
+func TestCloneAtTheAddressOfADeadMemberStaysSeparate(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		image := net.makeImage(t, "a")
@@ -238,7 +238,7 @@ func TestACopyAtTheAddressOfADeadMemberStaysByItself(t *testing.T) {
 	})
 }
 
-func TestAnUnusedCloneContinuesTheClusterOfItsImageOnlyTogetherWithAnother(t *testing.T) {
+func TestUnusedCloneContinuesTheClusterOfItsImageOnlyTogetherWithAnother(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		image := net.makeImage(t, "image")

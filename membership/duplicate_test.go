@@ -58,7 +58,7 @@ func (m *Membership) end() error {
 	}
 }
 
-func TestOneOfTwoCopiesGivesWayWhicheverAsks(t *testing.T) {
+func TestCloneWithTheWeakerClaimYields(t *testing.T) {
 	for name, c := range map[string]struct {
 		stays, other claim
 		end          error // of the other process
@@ -97,7 +97,7 @@ func TestOneOfTwoCopiesGivesWayWhicheverAsks(t *testing.T) {
 
 // A process that has yielded keeps responding until it exits. Neither its claims nor its responses
 // to pings may make the other process yield too.
-func TestACopyThatGaveWayNoLongerSpeaksForTheID(t *testing.T) {
+func TestCloneThatYieldedStopsClaimingTheID(t *testing.T) {
 	stays, m := copyOf5(t, claim{Joins: true, Writes: 1, Origin: 9}), copyOf5(t, claim{Joins: true, Origin: 1})
 	m.cfg.Link = line{from: m, to: stays}
 	if err := m.clones.resolveDuplicate(t.Context(), "127.0.0.1:9006", false); !errors.Is(err, errCopy) || !errors.Is(m.end(), ErrCopy) {
@@ -122,7 +122,7 @@ func TestACopyThatGaveWayNoLongerSpeaksForTheID(t *testing.T) {
 }
 
 // The clone that a member would reject either exits or continues as a separate cluster.
-func TestACopyGivesWayOnlyToOneThatWouldEndWhenRefused(t *testing.T) {
+func TestCloneYieldsOnlyToARivalWithSeeds(t *testing.T) {
 	for _, joins := range []bool{false, true} {
 		m := copyOf5(t, claim{Joins: true, Origin: 1})
 		m.cfg.Link = line{from: m, to: copyOf5(t, claim{Joins: joins, Writes: 1, Origin: 9})}
@@ -133,7 +133,7 @@ func TestACopyGivesWayOnlyToOneThatWouldEndWhenRefused(t *testing.T) {
 }
 
 // The process that is about to yield receives writes, and the other one then requests its claim.
-func TestACopyThatIsGivingWayMakesNoHigherClaim(t *testing.T) {
+func TestCloneDoesNotRaiseItsClaimWhileYielding(t *testing.T) {
 	a, b := copyOf5(t, claim{Joins: true, Writes: 7, Origin: 9}), copyOf5(t, claim{Joins: true, Origin: 1})
 	a.cfg.Link, b.cfg.Link = line{from: a, to: b}, line{from: b, to: a}
 	var asks sync.WaitGroup
@@ -157,7 +157,7 @@ func TestACopyThatIsGivingWayMakesNoHigherClaim(t *testing.T) {
 	}
 }
 
-func TestADuplicateIsCalledAtAValidAddressOnly(t *testing.T) {
+func TestDuplicateIsCalledAtAValidAddressOnly(t *testing.T) {
 	m := copyOf5(t, claim{Joins: true, Origin: 1})
 	m.cfg.Link = line{from: m, to: copyOf5(t, claim{Origin: 9})}
 	six := Hello{ID: nodeID("6"), ClusterID: m.Snapshot().ClusterID, Address: "127.0.0.1:9007", Origin: 6}
@@ -169,7 +169,7 @@ func TestADuplicateIsCalledAtAValidAddressOnly(t *testing.T) {
 	}
 }
 
-func TestANodeThatDialsItselfContinues(t *testing.T) {
+func TestNodeThatDialsItselfContinues(t *testing.T) {
 	m := copyOf5(t, claim{Joins: true, Origin: 1})
 	m.cfg.Link = line{from: m, to: m}
 	if err := errors.Join(m.clones.resolveDuplicate(t.Context(), "127.0.0.2:9005", false), m.end()); err != nil {
@@ -195,7 +195,7 @@ func (i insider) Send(_ context.Context, _, _ string, message []byte) ([]byte, e
 }
 
 // With that roster it would be the copy of a member with others, which cannot join any more.
-func TestACopyChecksItsIDBeforeItMergesTheRoster(t *testing.T) {
+func TestCloneChecksItsIDBeforeItMergesTheRoster(t *testing.T) {
 	m := copyOf5(t, claim{Joins: true, Origin: 1})
 	m.cfg.Link = insider{m}
 	m.update(func() {})
@@ -206,7 +206,7 @@ func TestACopyChecksItsIDBeforeItMergesTheRoster(t *testing.T) {
 }
 
 // Gossip would give the copy the roster, and the others two nodes with the same id.
-func TestACopyOfAMemberIsNotJoined(t *testing.T) {
+func TestDialDoesNotGossipWithACloneOfAMember(t *testing.T) {
 	m := copyOf5(t, claim{Others: hearsOthers, Origin: 1})
 	m.cfg.Link = pinged(nodeID("6"))
 	// There is no gossip to join.

@@ -7,7 +7,7 @@ import (
 	"github.com/protocol7/snakes/test/support/membertest"
 )
 
-func TestANewClusterAwaitsAMajorityOfItsFounders(t *testing.T) {
+func TestNewClusterAwaitsAMajorityOfItsFounders(t *testing.T) {
 	for _, size := range []int{0, 5} {
 		membertest.Simulate(t, func(t *testing.T) {
 			net := newNetwork()

@@ -189,7 +189,7 @@ func TestMovedSeedWaitsUntilAnOperatorDecides(t *testing.T) {
 	}
 }
 
-func TestNameThatMovesInStepsInvitesNobody(t *testing.T) {
+func TestSeedNameThatMovesInStepsCausesNoInvitation(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		const name = "seeds.test:9000"
 		net := newNetwork()

@@ -20,7 +20,7 @@ func holds(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-func TestALearnerIsShownOnlyOnceItIsEnrolledDurably(t *testing.T) {
+func TestLearnerIsShownOnlyOnceItIsEnrolledDurably(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -42,7 +42,7 @@ func TestALearnerIsShownOnlyOnceItIsEnrolledDurably(t *testing.T) {
 	})
 }
 
-func TestANodeIsServedOnlyOnceItIsEnrolledDurably(t *testing.T) {
+func TestNodeIsServedOnlyOnceItIsEnrolledDurably(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -68,7 +68,7 @@ func TestANodeIsServedOnlyOnceItIsEnrolledDurably(t *testing.T) {
 	})
 }
 
-func TestANodeThatIsStillJoiningIsShownButNotLive(t *testing.T) {
+func TestNodeThatIsStillJoiningIsShownButNotLive(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -91,7 +91,7 @@ func TestANodeThatIsStillJoiningIsShownButNotLive(t *testing.T) {
 	})
 }
 
-func TestALearnerThatIsAwayIsKeptWithItsName(t *testing.T) {
+func TestOfflineLearnerKeepsItsNameAcrossRestarts(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -122,7 +122,7 @@ func awaitLive(t *testing.T, n *node, id string, want bool) {
 	})
 }
 
-func TestALearnerThatIsAwayIsForgottenEverywhereAndForEver(t *testing.T) {
+func TestForgetRemovesAnOfflineLearnerPermanently(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		d := net.start(t, named("d"), seedsOf(a), unsynced())
 		await(t, "3: a=alive b=alive c=alive d=syncing", a, b, c, d)
@@ -147,7 +147,7 @@ func TestALearnerThatIsAwayIsForgottenEverywhereAndForEver(t *testing.T) {
 }
 
 // A node that was only started as a trial must not block tombstone collection forever.
-func TestALearnerThatIsGoneForTooLongIsRemoved(t *testing.T) {
+func TestOfflineLearnerIsRemovedAfterATimeout(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		brief := func(n *node) { n.config.LearnerTime = 5 * pace }
@@ -220,7 +220,7 @@ func TestMembersAreNotMissedWithoutAMajority(t *testing.T) {
 	})
 }
 
-func TestAMachineThatWasWipedSeveralTimesLeavesNoGhosts(t *testing.T) {
+func TestRepeatedWipesLeaveNoStaleLearners(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		b.kill()
 		for range 2 {
@@ -233,7 +233,7 @@ func TestAMachineThatWasWipedSeveralTimesLeavesNoGhosts(t *testing.T) {
 	})
 }
 
-func TestALearnerWithAMembersNameIsNoGhostWhileItAnswers(t *testing.T) {
+func TestLearnerWithAMembersNameIsKeptWhileItGossips(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a, b := pair(t, net)
@@ -254,7 +254,7 @@ func TestALearnerWithAMembersNameIsNoGhostWhileItAnswers(t *testing.T) {
 }
 
 // Clients of both nodes wait for this, because neither serves without the other.
-func TestTheOtherOfTwoMembersKnowsAtOnceThatANodeIsSynced(t *testing.T) {
+func TestSyncedStateReachesTheOtherMemberImmediately(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -279,7 +279,7 @@ func TestTheOtherOfTwoMembersKnowsAtOnceThatANodeIsSynced(t *testing.T) {
 	})
 }
 
-func TestASmallClusterNeedsNoGossipToLearnThatANodeIsSynced(t *testing.T) {
+func TestSmallClusterNeedsNoGossipToLearnThatANodeIsSynced(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))

@@ -45,7 +45,7 @@ func leavesUnheard(t *testing.T, net *network, d time.Duration) (a, b *node) {
 	return a, b
 }
 
-func TestAMemberThatLeavesLowersN(t *testing.T) {
+func TestMemberThatLeavesLowersN(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		awaitSynced(t, a, b, c)
 		must(t, c.Leave(t.Context()))
@@ -95,7 +95,7 @@ func leaveAtOnce(t *testing.T, a, b *node, reason error) (left, stays *node) {
 	return nodes[0], nodes[1]
 }
 
-func TestOfTwoThatLeaveAtOnceOneStays(t *testing.T) {
+func TestConcurrentLeavesKeepTheLastMember(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -113,7 +113,7 @@ func TestOfTwoThatLeaveAtOnceOneStays(t *testing.T) {
 
 // Either node could leave, but not both. Consensus orders the two changes, and the second sees the
 // result of the first.
-func TestOfTwoThatLeaveAtOnceOneStaysIfTheOthersNeedIt(t *testing.T) {
+func TestConcurrentLeavesKeepAMajority(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		d := net.start(t, named("d"), seedsOf(a))
 		await(t, "4: a=alive b=alive c=alive d=alive", a, b, c, d)
@@ -184,7 +184,7 @@ func TestUnconfirmedLeaveIsCompletedAfterRestart(t *testing.T) {
 
 // A cancelled Leave may already have proposed the removal. Any member can complete it later,
 // including the leaving node, which then exits immediately.
-func TestANodeThatCompletesItsOwnRemovalInformsAnotherMember(t *testing.T) {
+func TestNodeThatCompletesItsOwnRemovalInformsAnotherMember(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		first, second := pair(t, net)
@@ -213,7 +213,7 @@ func setAside(of *node) option {
 	}
 }
 
-func TestAForgottenNodeReturnsUnderANewIDByItself(t *testing.T) {
+func TestForgottenNodeRejoinsWithANewID(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		awaitSaved(t, b, "a", "b", "c")
 		b.kill()
@@ -295,7 +295,7 @@ func (l *lines) count(what string) int {
 	return strings.Count(l.text.String(), what)
 }
 
-func TestARemovedNodeWithoutOthersBootstrapsNothingAndWarns(t *testing.T) {
+func TestRemovedNodeWithoutOthersBootstrapsNothingAndWarns(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -316,7 +316,7 @@ func TestARemovedNodeWithoutOthersBootstrapsNothingAndWarns(t *testing.T) {
 }
 
 // Only nodes that were in a cluster must not bootstrap one.
-func TestANodeThatNeverJoinedMayBootstrapLater(t *testing.T) {
+func TestNodeThatNeverJoinedMayBootstrapLater(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"), seeds("127.0.0.1:1"))

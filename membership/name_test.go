@@ -52,7 +52,7 @@ func TestNodesWithTheSameHostNameGetUniqueNames(t *testing.T) {
 	})
 }
 
-func TestAChosenNameStays(t *testing.T) {
+func TestChosenNameStays(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, hostNamed("debian"))
@@ -64,7 +64,7 @@ func TestAChosenNameStays(t *testing.T) {
 
 // The first machine is off when the third one joins. The third must not be mistaken for the first
 // with a new disk.
-func TestAMachineWithTheSameHostNameReplacesNoNode(t *testing.T) {
+func TestMachineWithTheSameHostNameReplacesNoNode(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, hostNamed("localhost"))

@@ -11,7 +11,7 @@ import (
 
 // On a network that drops multicast there seem to be no other nodes. Such a node hears at most
 // itself.
-func TestANodeWithoutNearbyNodesBootstrapsNoCluster(t *testing.T) {
+func TestNodeWithoutNearbyNodesBootstrapsNoCluster(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		nearby := func(found ...netip.AddrPort) option {

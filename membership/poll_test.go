@@ -27,7 +27,7 @@ func (voters) Identify(_ context.Context, address string) (string, error) {
 }
 
 // Gossip shows enough empty nodes in each case, so that only the responses of the seed decide.
-func TestTheFounderPollsItsSeedsBeforeItBootstraps(t *testing.T) {
+func TestFounderPollsItsSeedsBeforeItBootstraps(t *testing.T) {
 	const empty = `"news":{"knowledge":{}}`
 	member := fmt.Sprintf(`{"news":{"knowledge":{"roster":{"cluster":%q,"added":[%q]}}}}`, roster.New(nodeID("8")).Cluster, nodeID("8"))
 	for name, c := range map[string]struct {
@@ -71,7 +71,7 @@ func TestTheFounderPollsItsSeedsBeforeItBootstraps(t *testing.T) {
 	}
 }
 
-func TestTheWaitForFoundersSurvivesARestart(t *testing.T) {
+func TestWaitForFoundersSurvivesARestart(t *testing.T) {
 	for name, test := range map[string]struct {
 		before func(*Membership)
 		want   int

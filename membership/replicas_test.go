@@ -54,7 +54,7 @@ func awaitFatal(t *testing.T, n *node, want error) {
 	}
 }
 
-func TestAReplicaIsPromotedOnlyAfterARestartWithoutTheRole(t *testing.T) {
+func TestReplicaIsPromotedOnlyAfterARestartWithoutTheRole(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, b, c, r *node) {
 		time.Sleep(30 * pace)
 		if m, _ := a.Snapshot().Member(r.id); !m.Replica || !m.Synced || !m.Live || m.Counted {
@@ -69,7 +69,7 @@ func TestAReplicaIsPromotedOnlyAfterARestartWithoutTheRole(t *testing.T) {
 	})
 }
 
-func TestAReplicaTakesNoSeat(t *testing.T) {
+func TestReplicaNeverFillsAVacancy(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, b, c, r *node) {
 		c.kill()
 		twin := net.start(t, named("c"), at(c.address), seedsOf(a), asReplica)
@@ -85,7 +85,7 @@ func TestAReplicaTakesNoSeat(t *testing.T) {
 	}, withClusterSize)
 }
 
-func TestADepartedReplicaIsRemovedAfterItsTime(t *testing.T) {
+func TestDepartedReplicaIsRemovedAfterItsTime(t *testing.T) {
 	for state, end := range map[string]func(*node){"failed": (*node).kill, "stopped": (*node).stop} {
 		simulateWithReplica(t, func(t *testing.T, net *network, a, b, c, r *node) {
 			end(r)
@@ -112,7 +112,7 @@ func TestTimeWithoutAMajorityRemovesNoReplica(t *testing.T) {
 	})
 }
 
-func TestAPartitionedReplicaIsRemovedAndLearnsIt(t *testing.T) {
+func TestPartitionedReplicaIsRemovedAndLearnsIt(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, b, c, r *node) {
 		net.split(r)
 		time.Sleep(replicaTime)
@@ -122,7 +122,7 @@ func TestAPartitionedReplicaIsRemovedAndLearnsIt(t *testing.T) {
 	})
 }
 
-func TestAReplicaIsRemovedOnlyIfItsDiskCannotStoreTombstones(t *testing.T) {
+func TestReplicaIsRemovedOnlyIfItsDiskCannotStoreTombstones(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, _ *network, a, b, c, r *node) {
 		r.SetDisk("full")
 		time.Sleep(2 * replicaTime)
@@ -132,7 +132,7 @@ func TestAReplicaIsRemovedOnlyIfItsDiskCannotStoreTombstones(t *testing.T) {
 	})
 }
 
-func TestANewReplicaReplacesOneWithItsName(t *testing.T) {
+func TestNewReplicaReplacesOneWithItsName(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, _, _, r *node) {
 		r.stop()
 		began := time.Now()
@@ -144,7 +144,7 @@ func TestANewReplicaReplacesOneWithItsName(t *testing.T) {
 	})
 }
 
-func TestAReplicaLeaves(t *testing.T) {
+func TestReplicaLeaves(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, _ *network, a, b, c, r *node) {
 		began := time.Now()
 		must(t, r.Leave(t.Context()))
@@ -161,7 +161,7 @@ func TestAReplicaLeaves(t *testing.T) {
 }
 
 // Its data may be the last copy, so the error must not allow the caller to delete it.
-func TestAReplicaThatFindsANewClusterKeepsItsData(t *testing.T) {
+func TestReplicaThatFindsANewClusterKeepsItsData(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, b, c, r *node) {
 		for _, n := range []*node{a, b, c, r} {
 			n.kill()
@@ -174,7 +174,7 @@ func TestAReplicaThatFindsANewClusterKeepsItsData(t *testing.T) {
 	})
 }
 
-func TestAReplicaRemovesMembersOnlyWithoutAMajority(t *testing.T) {
+func TestReplicaRemovesMembersOnlyWithoutAMajority(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, _ *network, a, b, c, r *node) {
 		a.kill()
 		await(t, "3: a=failed b=alive c=alive r=alive", r)
@@ -191,7 +191,7 @@ func TestAReplicaRemovesMembersOnlyWithoutAMajority(t *testing.T) {
 	})
 }
 
-func TestReplicasAreNoFounders(t *testing.T) {
+func TestReplicasDoNotCountAsFounders(t *testing.T) {
 	const seed = "10.1.0.1:9000"
 	startReplicas := func(t *testing.T, net *network) {
 		for range 4 {
@@ -237,7 +237,7 @@ func TestReplicasAreNoFounders(t *testing.T) {
 	})
 }
 
-func TestADeadLearnerIsSurplusWithAClusterSize(t *testing.T) {
+func TestDeadLearnerIsSurplusWithAClusterSize(t *testing.T) {
 	simulateWithReplica(t, func(t *testing.T, net *network, a, _, _, _ *node) {
 		d := net.start(t, named("d"), seedsOf(a), unsynced())
 		await(t, "3: a=alive b=alive c=alive d=syncing r=alive", a, d)

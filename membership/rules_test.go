@@ -132,7 +132,7 @@ func (m *Membership) hears(digit string, i info, metAt time.Time) {
 }
 
 // Its old cluster may still be running elsewhere, even if the nodes that it meets have none.
-func TestTheLowestIDBootstrapsNothingIfItHadACluster(t *testing.T) {
+func TestFormerMemberDoesNotBootstrapDespiteTheLowestID(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	m.previousMembers = map[string]info{}
 	m.hears("6", info{Discovering: true}, time.Now().Add(-time.Hour))
@@ -142,7 +142,7 @@ func TestTheLowestIDBootstrapsNothingIfItHadACluster(t *testing.T) {
 }
 
 // The remaining members and learners of the roster may not be able to accept this node again.
-func TestARemovedNodeRemembersThoseThatWereRemovedWithIt(t *testing.T) {
+func TestRemovedNodeKeepsTheAddressesOfOtherRemovedNodes(t *testing.T) {
 	m, _ := alone(t)
 	for _, digit := range []string{"6", "7"} {
 		m.hears(digit, info{Cluster: m.Snapshot().ClusterID}, time.Now())
@@ -162,7 +162,7 @@ func TestARemovedNodeRemembersThoseThatWereRemovedWithIt(t *testing.T) {
 	}
 }
 
-func TestAddressesAreSavedAtOnceAndOtherChangesLater(t *testing.T) {
+func TestAddressesAreSavedImmediatelyAndOtherChangesLater(t *testing.T) {
 	m, _ := alone(t)
 	var last savedInfos
 	saves := func(ends bool) bool {
@@ -226,7 +226,7 @@ func (s *countingStorage) SaveState(name string, value []byte) error {
 }
 
 // During a mass join, a new member can appear in the roster before it appears in gossip.
-func TestAMemberThatJustBeganToCountIsNotFailedYet(t *testing.T) {
+func TestNewMemberIsSuspectBeforeItAppearsInGossip(t *testing.T) {
 	m, _ := alone(t)
 	now := time.Now()
 	m.cfg.Now = func() time.Time { return now }
@@ -255,7 +255,7 @@ func TestAMemberThatJustBeganToCountIsNotFailedYet(t *testing.T) {
 	}
 }
 
-func TestAMemberThatRefusesConnectionsForLongIsFailedThoughItGossips(t *testing.T) {
+func TestMemberThatKeepsRefusingConnectionsFailsDespiteGossip(t *testing.T) {
 	refused := fmt.Errorf("exchange: %w", &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", transport.ErrRefused)})
 	silence := errors.New("no answer")
 	for name, c := range map[string]struct {
@@ -349,7 +349,7 @@ func (witness) Identify(context.Context, string) (string, error) {
 }
 
 // A firewall refuses connections, as does a machine on which the process has ended.
-func TestAMemberIsNotFailedForRefusingOneNode(t *testing.T) {
+func TestMemberIsNotFailedForRefusingOneNode(t *testing.T) {
 	const reached, missed, old = `{"origin":1,"reached":true}`, `{"origin":1}`, ""
 	six, seven, eight := nodeID("6"), nodeID("7"), nodeID("8")
 	for name, c := range map[string]struct {
@@ -437,7 +437,7 @@ func TestNewcomersKnownFromOthersAreDialedSoon(t *testing.T) {
 	}
 }
 
-func TestANodeWithSeedsPromotesNoLearnerBeforeItHasSettled(t *testing.T) {
+func TestNodeWithSeedsPromotesNoLearnerBeforeItHasSettled(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	must(t, m.joiner.bootstrap(formation.Decision{Founders: 1}))
 	m.SetSynced(true)
@@ -482,7 +482,7 @@ func secondInLine(t *testing.T, link Link) *Membership {
 
 // When fifty nodes join, there is work for longer than the second member waits for the first, and
 // competing proposers delay each other.
-func TestAMemberDoesNotCompeteWhileAnotherMakesProgress(t *testing.T) {
+func TestMemberDoesNotCompeteWhileAnotherMakesProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := secondInLine(t, pinged(nodeID("6")))
 		var work pendingWork
@@ -502,7 +502,7 @@ func TestAMemberDoesNotCompeteWhileAnotherMakesProgress(t *testing.T) {
 }
 
 // When many nodes join, all members would otherwise ping the next newcomer all the time.
-func TestAMemberPingsNewcomersOnlyWhenItIsItsTurn(t *testing.T) {
+func TestMemberPingsNewcomersOnlyWhenItIsItsTurn(t *testing.T) {
 	count := &counter{Link: pinged(nodeID("6"))}
 	m := secondInLine(t, count)
 	var work pendingWork
@@ -522,7 +522,7 @@ func TestAMemberPingsNewcomersOnlyWhenItIsItsTurn(t *testing.T) {
 }
 
 // A proposer may use the same ballot for two bases.
-func TestWhatIsAskedAboutOneRosterIsNotSentForTheNext(t *testing.T) {
+func TestPrepareMessageIsNotReusedForAnotherRoster(t *testing.T) {
 	m, _ := alone(t)
 	record := &recorder{}
 	m.cfg.Link = record
@@ -540,7 +540,7 @@ func TestWhatIsAskedAboutOneRosterIsNotSentForTheNext(t *testing.T) {
 
 // Gossip takes some seconds to notice a death. If a dead node were promoted, the cluster could lose
 // its majority.
-func TestALearnerThatDoesNotAnswerIsNotPromoted(t *testing.T) {
+func TestUnresponsiveLearnerIsNotPromoted(t *testing.T) {
 	m, _ := alone(t)
 	m.SetSynced(true)
 	m.hears("6", info{Cluster: m.Snapshot().ClusterID, Synced: true}, time.Now())
@@ -554,7 +554,7 @@ func TestALearnerThatDoesNotAnswerIsNotPromoted(t *testing.T) {
 }
 
 // Otherwise it would be promoted before it has pulled anything there.
-func TestANodeIsNotSyncedAfterItHasChangedItsCluster(t *testing.T) {
+func TestNodeIsNotSyncedAfterItHasChangedItsCluster(t *testing.T) {
 	m, _ := alone(t)
 	m.SetSynced(true)
 	must(t, m.ledger.Join(m.ledger.Roster(), roster.Roster{Cluster: nodeID("c"), Added: []string{nodeID("4")}}))
@@ -565,7 +565,7 @@ func TestANodeIsNotSyncedAfterItHasChangedItsCluster(t *testing.T) {
 
 // Its promise would let the next promotion start. If a member has just failed, that change cannot finish without the
 // new member, which in turn cannot catch up from enough nodes of the proposed roster.
-func TestANewMemberVotesOnlyAfterItHasCaughtUpAsAMember(t *testing.T) {
+func TestNewMemberVotesOnlyAfterItHasCaughtUpAsAMember(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9006")
 	before := roster.New(nodeID("6"))
 	must(t, m.ledger.Join(roster.Roster{}, before))
@@ -595,7 +595,7 @@ func TestANewMemberVotesOnlyAfterItHasCaughtUpAsAMember(t *testing.T) {
 
 // A snapshot may be built before the ledger has invoked its callback for a new roster. The callback
 // must not reset a flag that the caller has set because of that snapshot.
-func TestASnapshotUsesOneRoster(t *testing.T) {
+func TestSnapshotUsesOneRoster(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	var err error
 	if m.ledger, err = roster.Open(roster.Config{Self: m.cfg.ID, Save: func([]byte) error { return nil }}); err != nil {
@@ -621,7 +621,7 @@ func TestASnapshotUsesOneRoster(t *testing.T) {
 }
 
 // Otherwise two new members could wait for each other's data forever.
-func TestALearnerCountsOnlyOnceAMajorityIsLiveAndSynced(t *testing.T) {
+func TestLearnerCountsOnlyOnceAMajorityIsLiveAndSynced(t *testing.T) {
 	for members, want := range map[string]bool{ // in the roster; upper case for live and synced ones
 		"A": true, "a": false, "AB": true, "Ab": false, "ABc": true, "Abc": false, "ABCd": true, "ABcd": false,
 	} {
@@ -647,7 +647,7 @@ func TestALearnerCountsOnlyOnceAMajorityIsLiveAndSynced(t *testing.T) {
 	}
 }
 
-func TestANeighbourWhosePacketsAreBlocked(t *testing.T) {
+func TestNeighbourWithBlockedPacketsIsReported(t *testing.T) {
 	m, _ := alone(t)
 	long := time.Now().Add(-time.Hour)
 	silent := func(digit string) *peer {
@@ -689,7 +689,7 @@ func TestANeighbourWhosePacketsAreBlocked(t *testing.T) {
 
 // A node with data that is configured to join gets a new id. Others must not look for the old one
 // at its address.
-func TestANodeWithANewIDIsOneNeighbour(t *testing.T) {
+func TestNeighboursListANodeWithANewIDOnce(t *testing.T) {
 	m, _ := alone(t)
 	for i, digit := range []string{"1", "2"} {
 		m.hears(digit, info{Discovering: true, Address: "127.0.0.1:9009", At: int64(i + 1)}, time.Now())
@@ -712,7 +712,7 @@ func TestANodeWithANewIDIsOneNeighbour(t *testing.T) {
 
 // The member may have refuted a suspicion while it was partitioned. Those packets are lost, and it
 // does not repeat the refutation.
-func TestAnUnresponsiveMemberIsDialedOnceItAnswers(t *testing.T) {
+func TestUnresponsiveMemberIsDialedOnceItResponds(t *testing.T) {
 	m, _ := alone(t)
 	tr, err := transport.Listen(transport.Config{Bind: "127.0.0.1:0"})
 	must(t, err)
@@ -743,7 +743,7 @@ func TestAnUnresponsiveMemberIsDialedOnceItAnswers(t *testing.T) {
 	}
 }
 
-func TestOnlyALearnerThatIsGoneIsAGhost(t *testing.T) {
+func TestGhostRemovalTakesOnlyOfflineLearners(t *testing.T) {
 	m, _ := alone(t)
 	for digit, c := range map[string]struct {
 		peer peer
@@ -768,7 +768,7 @@ func TestOnlyALearnerThatIsGoneIsAGhost(t *testing.T) {
 
 // A machine that is wiped just before its node is promoted leaves a member that never returns. A
 // member is kept, however, if another node has only its name or only its address.
-func TestAMemberThatIsGoneIsAGhostOnceAnotherHasItsNameAndAddress(t *testing.T) {
+func TestGhostRemovalTakesAMemberWhoseNameAndAddressAreReused(t *testing.T) {
 	for name, c := range map[string]struct {
 		name, address string // of the member that is gone
 		link          Link
@@ -797,7 +797,7 @@ func TestAMemberThatIsGoneIsAGhostOnceAnotherHasItsNameAndAddress(t *testing.T) 
 }
 
 // Such a learner has no name or address by which another node could replace it.
-func TestALearnerOfWhichOnlyTheIDIsKnownIsAGhostAfterAWhile(t *testing.T) {
+func TestGhostRemovalTakesAnAnonymousLearnerAfterATimeout(t *testing.T) {
 	m, _ := alone(t)
 	now := time.Now()
 	m.cfg.Now = func() time.Time { return now }
@@ -859,7 +859,7 @@ func TestAbsenceCountsOnlyWhileThisNodeRuns(t *testing.T) {
 
 // A node that removed itself gossips with no cluster. It must not look for another one while it
 // informs the others.
-func TestARemovedNodeLooksForNoOtherCluster(t *testing.T) {
+func TestRemovedNodeJoinsNoOtherCluster(t *testing.T) {
 	m, _ := alone(t, "127.0.0.1:9009")
 	r := roster.Roster{Cluster: nodeID("c"), Added: []string{nodeID("4"), nodeID("5")}, Removed: []string{nodeID("5")}}
 	m.exit.leaving.Store(true)
@@ -870,9 +870,9 @@ func TestARemovedNodeLooksForNoOtherCluster(t *testing.T) {
 	}
 }
 
-// TestABurstMakesOneSnapshot limits the cost when many nodes join: each of them changes something
+// TestBurstOfChangesCausesOneSnapshot limits the cost when many nodes join: each of them changes something
 // for all others.
-func TestABurstMakesOneSnapshot(t *testing.T) {
+func TestBurstOfChangesCausesOneSnapshot(t *testing.T) {
 	m, _ := alone(t)
 	before := m.Snapshot()
 	for _, digit := range []string{"1", "2", "3", "4"} {
@@ -962,7 +962,7 @@ func TestInfosFromTheFarFutureAreRefused(t *testing.T) {
 }
 
 // New nodes are enrolled in one batch, so an invalid one would block all others.
-func TestAnInvalidNodeIDInGossipKeepsNoNodeOut(t *testing.T) {
+func TestInvalidNodeIDInGossipKeepsNoNodeOut(t *testing.T) {
 	m, _ := alone(t)
 	said := info{Protocol: Protocol, Name: "node", Address: "127.0.0.1:9006", Cluster: m.Snapshot().ClusterID, At: 1}
 	for _, name := range []string{"", "x", nodeID("A"), nodeID("6")} {
@@ -1004,7 +1004,7 @@ func TestOnlyManyNewcomersCauseAnotherRound(t *testing.T) {
 
 // Otherwise the others would not know until the next change, and a member that has caught up would
 // count for no read.
-func TestADroppedBroadcastIsRepeated(t *testing.T) {
+func TestDroppedBroadcastIsRepeated(t *testing.T) {
 	m, _ := alone(t)
 	ctx, end := context.WithCancel(t.Context())
 	told := make(chan struct{})
@@ -1032,7 +1032,7 @@ func TestADroppedBroadcastIsRepeated(t *testing.T) {
 
 // When many nodes have updates, draining the gossip queue takes longer than the timeout. If every
 // node retried, the queue would never empty.
-func TestAQueuedBroadcastIsNotRepeated(t *testing.T) {
+func TestQueuedBroadcastIsNotRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := alone(t)
 		ctx, end := context.WithCancel(t.Context())
@@ -1058,7 +1058,7 @@ func TestAQueuedBroadcastIsNotRepeated(t *testing.T) {
 	})
 }
 
-func TestASuspicionIsForwardedOnceAndChecked(t *testing.T) {
+func TestSuspicionIsForwardedOnceAndChecked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := alone(t)
 		var asked []string
@@ -1151,7 +1151,7 @@ func TestGossipIsNotSentToANodeAtAReusedAddress(t *testing.T) {
 	}
 }
 
-func TestASeedIsDialedWhereThisNodeCanGossip(t *testing.T) {
+func TestSeedIsDialedWhereThisNodeCanGossip(t *testing.T) {
 	for _, row := range []struct {
 		own, other string
 		want       bool

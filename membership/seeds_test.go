@@ -15,7 +15,7 @@ func identifying(isNode bool, err error) option {
 }
 
 // The founder starts only after the survivor has gone silent, so it depends on the other node's report.
-func TestASeedWithAnotherSecretPreventsBootstrapEvenAfterItGoesSilent(t *testing.T) {
+func TestSeedWithAnotherSecretPreventsBootstrapEvenAfterItGoesSilent(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		all := newAddresses(3)
@@ -35,7 +35,7 @@ func TestASeedWithAnotherSecretPreventsBootstrapEvenAfterItGoesSilent(t *testing
 	})
 }
 
-func TestAnEmptySeedWithAMistypedSecretPreventsBootstrapUntilCorrected(t *testing.T) {
+func TestEmptySeedWithAMistypedSecretPreventsBootstrapUntilCorrected(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		all := newAddresses(3)
@@ -119,7 +119,7 @@ func TestBootstrapExpectWaitsForAllFoundersAndRemovesNoMember(t *testing.T) {
 }
 
 // The founder does not list the survivor, so it relies on the other node until that one is in the cluster.
-func TestASeedPreventsBootstrapUntilItsClusterIsJoined(t *testing.T) {
+func TestSeedPreventsBootstrapUntilItsClusterIsJoined(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		survivor := net.start(t, keyed(1))

@@ -50,7 +50,7 @@ func TestExcludedNodesWaitUntilTheyAreCorrected(t *testing.T) {
 	})
 }
 
-func TestTheJoinCheckIsInconclusiveWithoutAMajority(t *testing.T) {
+func TestJoinCheckIsInconclusiveWithoutAMajority(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		b.kill()
 		c.kill()
@@ -59,7 +59,7 @@ func TestTheJoinCheckIsInconclusiveWithoutAMajority(t *testing.T) {
 	})
 }
 
-func TestTheJoinCheckAwaitsASlowMemberBesideADeadOne(t *testing.T) {
+func TestJoinCheckAwaitsASlowMemberBesideADeadOne(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		c.kill()
 		net.split(b)
@@ -73,7 +73,7 @@ func TestTheJoinCheckAwaitsASlowMemberBesideADeadOne(t *testing.T) {
 	})
 }
 
-func TestTheJoinCheckExemptsReturningNodes(t *testing.T) {
+func TestJoinCheckExemptsReturningNodes(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, _, c *node) {
 		awaitSaved(t, c, "a", "b", "c")
 		c.stop()
@@ -86,7 +86,7 @@ func TestTheJoinCheckExemptsReturningNodes(t *testing.T) {
 	})
 }
 
-func TestAMemberSendsChangedSettingsImmediately(t *testing.T) {
+func TestMemberSendsChangedSettingsImmediately(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, _ *network, a, b, _ *node) {
 		a.SetSettings("changed")
 		if got, _ := b.Snapshot().Member(a.id); got.Settings != "changed" {
@@ -95,7 +95,7 @@ func TestAMemberSendsChangedSettingsImmediately(t *testing.T) {
 	})
 }
 
-func TestAMemberVotesToRemoveASuspectOnlyIfItCannotReachIt(t *testing.T) {
+func TestMemberVotesToRemoveASuspectOnlyIfItCannotReachIt(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, _ *network, a, b, c *node) {
 		isVetoed := func() bool {
 			b.Failed(c.id, time.Now(), context.DeadlineExceeded)
@@ -114,7 +114,7 @@ func TestAMemberVotesToRemoveASuspectOnlyIfItCannotReachIt(t *testing.T) {
 	})
 }
 
-func TestASingleNodeThatCannotMergeStaysOutUntilTheOthersJoinIt(t *testing.T) {
+func TestSingleNodeThatCannotMergeStaysOutUntilTheOthersJoinIt(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		single := net.start(t)
@@ -139,7 +139,7 @@ func TestASingleNodeThatCannotMergeStaysOutUntilTheOthersJoinIt(t *testing.T) {
 	})
 }
 
-func TestAnExclusionSurvivesRestartsUntilOneWithoutSeeds(t *testing.T) {
+func TestExclusionSurvivesRestartsUntilOneWithoutSeeds(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		single := net.start(t)

@@ -109,7 +109,7 @@ func TestReplacementsKeepTheClusterSize(t *testing.T) {
 	}
 }
 
-func TestTheMemberThatHasBeenDownLongestIsReplaced(t *testing.T) {
+func TestMemberThatHasBeenDownLongestIsReplaced(t *testing.T) {
 	for first, want := range map[int]string{
 		0: "5: b=stopped c=alive d=alive e=alive f=alive",
 		1: "5: a=stopped c=alive d=alive e=alive f=alive",
@@ -124,7 +124,7 @@ func TestTheMemberThatHasBeenDownLongestIsReplaced(t *testing.T) {
 	}
 }
 
-func TestAClusterAtOrBelowItsSizeKeepsMembersThatAreDown(t *testing.T) {
+func TestClusterAtOrBelowItsSizeKeepsMembersThatAreDown(t *testing.T) {
 	simulateFleet(t, []int{5, 5, 5, 5}, func(t *testing.T, f *fleet) {
 		a := f.end(0, (*node).stop)
 		f.add(5)
@@ -134,7 +134,7 @@ func TestAClusterAtOrBelowItsSizeKeepsMembersThatAreDown(t *testing.T) {
 	})
 }
 
-func TestTheLargestClusterSizeApplies(t *testing.T) {
+func TestLargestClusterSizeApplies(t *testing.T) {
 	simulateFleet(t, []int{3, 3, 3, 5}, func(t *testing.T, f *fleet) {
 		f.end(0, (*node).stop)
 		f.keeps("4: a=stopped b=alive c=alive d=alive")
@@ -156,7 +156,7 @@ func TestOneNodeWithAClusterSizeIsEnough(t *testing.T) {
 	})
 }
 
-func TestASurplusMemberIsRemovedOnlyOnceTheOthersHaveItsData(t *testing.T) {
+func TestSurplusMemberIsRemovedOnlyOnceTheOthersHaveItsData(t *testing.T) {
 	var isSpared atomic.Bool
 	canSpare := func(n *node) {
 		n.config.CanSpare = func(ctx context.Context) error {
@@ -178,7 +178,7 @@ func TestASurplusMemberIsRemovedOnlyOnceTheOthersHaveItsData(t *testing.T) {
 	}, canSpare)
 }
 
-func TestAnUnsyncedLearnerReplacesNoMember(t *testing.T) {
+func TestUnsyncedLearnerReplacesNoMember(t *testing.T) {
 	simulateFleet(t, []int{3, 3, 3}, func(t *testing.T, f *fleet) {
 		f.end(0, (*node).stop)
 		f.add(3, unsynced())

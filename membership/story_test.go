@@ -45,7 +45,7 @@ func simulateTrio(t *testing.T, test func(t *testing.T, net *network, a, b, c *n
 	})
 }
 
-func TestAMemberThatEndsIsExpectedBack(t *testing.T) {
+func TestStoppedOrFailedMemberStaysInTheRoster(t *testing.T) {
 	for state, end := range map[string]func(*node){"failed": (*node).kill, "stopped": (*node).stop} {
 		simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 			end(b)
@@ -57,7 +57,7 @@ func TestAMemberThatEndsIsExpectedBack(t *testing.T) {
 	}
 }
 
-func TestAMemberThatDoesNotAnswerIsSuspectUntilItDoes(t *testing.T) {
+func TestUnresponsiveMemberIsSuspectUntilItResponds(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, _ *network, a, b, c *node) {
 		before := time.Now()
 		time.Sleep(time.Millisecond)
@@ -74,7 +74,7 @@ func TestAMemberThatDoesNotAnswerIsSuspectUntilItDoes(t *testing.T) {
 	})
 }
 
-func TestTheSameNodeReturnsOnAnotherPort(t *testing.T) {
+func TestSameNodeReturnsOnAnotherPort(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		b.kill()
 		b = net.start(t, named("b"), data(b))
@@ -94,7 +94,7 @@ func awaitAddress(t *testing.T, n, of *node) {
 	})
 }
 
-func TestANewNodeUnderADeadOnesNameReplacesIt(t *testing.T) {
+func TestNewNodeReplacesADeadMemberWithItsName(t *testing.T) {
 	for what, name := range map[string]func(string) option{"chosen": named, "host name": hostNamed} {
 		t.Run(what, func(t *testing.T) {
 			simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
@@ -126,7 +126,7 @@ func awaitGone(t *testing.T, n, gone *node) {
 	})
 }
 
-func TestANewNodeAtADeadOnesAddressReplacesIt(t *testing.T) {
+func TestNewNodeReplacesADeadMemberAtItsAddress(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		b.kill()
 		d := net.start(t, named("d"), seedsOf(a), at(b.address))
@@ -134,14 +134,14 @@ func TestANewNodeAtADeadOnesAddressReplacesIt(t *testing.T) {
 	})
 }
 
-func TestANewNodeUnderALiveOnesNameIsAnotherMember(t *testing.T) {
+func TestNewNodeDoesNotReplaceALiveMemberWithItsName(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		d := net.start(t, named("b"), seedsOf(a))
 		await(t, "4: a=alive b=alive b=alive c=alive", a, b, c, d)
 	})
 }
 
-func TestASeedThatIsDownAtStartIsTriedForEver(t *testing.T) {
+func TestUnreachableSeedIsRetriedIndefinitely(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -163,7 +163,7 @@ func TestASeedThatIsDownAtStartIsTriedForEver(t *testing.T) {
 }
 
 // The error names each failing address and its cause, so that an operator can spot a typo.
-func TestANodeThatCannotJoinExplainsEachSeed(t *testing.T) {
+func TestNodeThatCannotJoinExplainsEachSeed(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
 	other := net.start(t, cluster("another"))
@@ -174,7 +174,7 @@ func TestANodeThatCannotJoinExplainsEachSeed(t *testing.T) {
 	awaitApart(t, n, "nobody..invalid:9000: ")
 }
 
-func TestANodeThatIsItsOwnSeedBootstrapsACluster(t *testing.T) {
+func TestNodeThatIsItsOwnSeedBootstrapsACluster(t *testing.T) {
 	t.Parallel()
 	net := newNetwork()
 	a := net.start(t, named("a"))
@@ -275,7 +275,7 @@ func TestNewNodesKeepWaitingForAMemberThatRestartsWhileLoading(t *testing.T) {
 	})
 }
 
-func TestALongSplitHeals(t *testing.T) {
+func TestLongPartitionHeals(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		net.split(c)
 		await(t, "3: a=alive b=alive c=failed", a, b)
@@ -298,7 +298,7 @@ func awaitApart(t *testing.T, n *node, words string) {
 // The only member was lost before its learner was promoted, and its replacement has that learner as
 // a seed. Neither node can know that the member will not return, so an operator has to decide. The
 // learner keeps its data if it takes the member's place.
-func TestANodeThatReachesNoMemberSaysWhatToDo(t *testing.T) {
+func TestJoinWithoutAReachableMemberLogsAdvice(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -325,7 +325,7 @@ func TestANodeThatReachesNoMemberSaysWhatToDo(t *testing.T) {
 
 // The only reachable node has lost its cluster and its data, so the advice is to bootstrap a new
 // one.
-func TestANodeThatReachesOnlyNodesWithoutAClusterMayBootstrapOne(t *testing.T) {
+func TestNodeThatReachesOnlyNodesWithoutAClusterMayBootstrapOne(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a := net.start(t, named("a"))
@@ -338,7 +338,7 @@ func TestANodeThatReachesOnlyNodesWithoutAClusterMayBootstrapOne(t *testing.T) {
 	})
 }
 
-func TestANodeThatCannotJoinSaysWhy(t *testing.T) {
+func TestJoinProblemNamesASecretMismatch(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		open, closed := net.start(t, named("open")), net.start(t, named("closed"), keyed(1))
@@ -391,7 +391,7 @@ func TestClustersOfOtherNamesDoNotMix(t *testing.T) {
 	})
 }
 
-func TestAClusterOfOneWithSeedsJoins(t *testing.T) {
+func TestClusterOfOneWithSeedsJoins(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		d := net.start(t, named("d"))
 		await(t, "1: d=alive", d)
@@ -402,7 +402,7 @@ func TestAClusterOfOneWithSeedsJoins(t *testing.T) {
 	})
 }
 
-func TestALearnerThatMeetsOnlyAMinorityDoesNotCount(t *testing.T) {
+func TestLearnerThatMeetsOnlyAMinorityDoesNotCount(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		net.split(c)
 		await(t, "3: a=failed b=failed c=alive", c)
@@ -478,7 +478,7 @@ func TestForgetRefusesAnAmbiguousName(t *testing.T) {
 	})
 }
 
-func TestADuplicateIDIsRefused(t *testing.T) {
+func TestDuplicateIDIsRefused(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		for _, asked := range []*node{a, c} { // as any request between nodes does
 			must(t, asked.Admit(t.Context(), b.hello()))
@@ -513,7 +513,7 @@ func wantFatal(t *testing.T, n *node, want error) {
 	}
 }
 
-func TestNodesThatJoinedAtOnceFindEachOtherWithoutTheSeed(t *testing.T) {
+func TestMembersFindEachOtherWithoutTheirSeed(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		for range 3 {
 			net := newNetwork()
@@ -542,7 +542,7 @@ func awaitSaved(t *testing.T, n *node, names ...string) {
 	})
 }
 
-func TestANodeWhoseClockWasSetBackIsHeardAgain(t *testing.T) {
+func TestNodeWhoseClockWasSetBackIsHeardAgain(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		fast := func(ahead time.Duration) option {
@@ -559,7 +559,7 @@ func TestANodeWhoseClockWasSetBackIsHeardAgain(t *testing.T) {
 	})
 }
 
-func TestAMemberWhoseDiskFailsKeepsNobodyOut(t *testing.T) {
+func TestFailedDiskOfAMemberDoesNotBlockJoins(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		lowest := slices.MinFunc([]*node{a, b, c}, func(x, y *node) int { return strings.Compare(x.id, y.id) })
 		lowest.disk.fail(errors.New("disk is latched"))
@@ -569,7 +569,7 @@ func TestAMemberWhoseDiskFailsKeepsNobodyOut(t *testing.T) {
 	})
 }
 
-func TestAMemberThatAnotherReachesIsNotRemoved(t *testing.T) {
+func TestMemberThatAnotherReachesIsNotRemoved(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		awaitSynced(t, b)
 		remove := []byte(fmt.Sprintf(`{"agree":{"from":%s,"base":"x","ballot":{"round":9,"node":%q},"want":{"remove":%q}}}`,
@@ -594,7 +594,7 @@ func knowledge(t *testing.T, n *node) string {
 	return string(news.Knowledge)
 }
 
-func TestMergeTakesTheStateOfAnotherNode(t *testing.T) {
+func TestMergeAdoptsTheStateOfAnotherNode(t *testing.T) {
 	membertest.Simulate(t, func(t *testing.T) {
 		net := newNetwork()
 		a, b := pair(t, net)
@@ -659,7 +659,7 @@ func TestEnrolledNodesAreRememberedAndRemovedOnesRefused(t *testing.T) {
 }
 
 // A member that runs on an old copy of its data may have forgotten what it agreed to.
-func TestAMemberThatIsNotSyncedAgreesToNoChange(t *testing.T) {
+func TestUnsyncedMemberDoesNotVoteOnRosterChanges(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		c.kill()
 		await(t, "3: a=alive b=alive c=failed", a, b)

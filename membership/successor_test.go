@@ -30,7 +30,7 @@ const (
 	saysItIsGone  = `{"origin":1}`
 )
 
-func TestWhichMemberALearnerReplaces(t *testing.T) {
+func TestSuccessorPicksTheMemberToReplace(t *testing.T) {
 	failed, stopped := func(p *peer) { p.gossiping = false }, func(p *peer) { p.info.Stopped = true }
 	heard := func(*peer) {}
 	answered := func(p *peer) { p.ackedAt = time.Now().Add(-time.Second / 2) }
@@ -71,7 +71,7 @@ func TestWhichMemberALearnerReplaces(t *testing.T) {
 }
 
 // Because of a partition between two members, one may consider a live member gone.
-func TestAMemberAgreesToAReplacementIfItReachesTheOldNodeNeither(t *testing.T) {
+func TestReplacementIsAcceptedOnlyIfTheOldNodeIsUnreachable(t *testing.T) {
 	for _, c := range []struct {
 		name, port string
 		silent     time.Duration

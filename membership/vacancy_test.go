@@ -14,7 +14,7 @@ func vacancies(n *node) []membership.Member {
 	return slices.DeleteFunc(slices.Clone(n.Snapshot().Members), func(m membership.Member) bool { return !m.Vacant })
 }
 
-func TestAVacancyHoldsTheSeatUntilANodeFillsIt(t *testing.T) {
+func TestVacancyHoldsTheSeatUntilANodeFillsIt(t *testing.T) {
 	for _, name := range []string{"c", "renamed"} {
 		simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 			awaitSynced(t, a)
@@ -42,7 +42,7 @@ func TestAVacancyHoldsTheSeatUntilANodeFillsIt(t *testing.T) {
 	}
 }
 
-func TestOnlyAMajorityVacatesTheSeatOfAMemberThatIsGone(t *testing.T) {
+func TestVacateNeedsAMajorityAndAFailedMember(t *testing.T) {
 	simulateTrio(t, func(t *testing.T, net *network, a, b, c *node) {
 		awaitSynced(t, a)
 		if err := a.Vacate(t.Context(), c.id); !errors.Is(err, membership.ErrMemberAlive) {
@@ -59,7 +59,7 @@ func TestOnlyAMajorityVacatesTheSeatOfAMemberThatIsGone(t *testing.T) {
 	})
 }
 
-func TestARunningMemberIsVacatedOnlyIfItCannotWrite(t *testing.T) {
+func TestRunningMemberIsVacatedOnlyIfItCannotWrite(t *testing.T) {
 	knowsDisks := func(n *node) {
 		n.config.BrokenDisks = []string{"failed"}
 		n.config.FullDisk = "full"

@@ -14,7 +14,7 @@ import (
 	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
-func TestACacheEvictsAtItsSizeLimit(t *testing.T) {
+func TestCacheEvictsAtItsSizeLimit(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.EvictingTokens)
 	n.createDatabase(t, head.Settings{})
@@ -79,7 +79,7 @@ func TestEvictionWithoutAScopeIsReported(t *testing.T) {
 	}
 }
 
-func TestAnEvictionKeepsANewerWrite(t *testing.T) {
+func TestEvictionKeepsANewerWrite(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.EvictingTokens)
 	n.createDatabase(t, head.Settings{})
@@ -114,7 +114,7 @@ func TestEvictingALargeCollectionSparesTheOtherKeys(t *testing.T) {
 	c.Want("dbsize", "200")
 }
 
-func TestACacheEvictsWithClientsOnSeveralNodesAndAMemberDown(t *testing.T) {
+func TestCacheEvictsWithClientsOnSeveralNodesAndAMemberDown(t *testing.T) {
 	t.Parallel()
 	cfg := Config{TokenFile: nodetest.SavedFile(t, nodetest.EvictingTokens), SecretFile: nodetest.SavedFile(t, nodetest.OldSecret), Bind: loopback, AnyKeys: true}
 	var nodes []*sharedNode
@@ -152,7 +152,7 @@ func TestACacheEvictsWithClientsOnSeveralNodesAndAMemberDown(t *testing.T) {
 }
 
 // No tombstone is purged during the test, so eviction frees no memory.
-func TestACacheThatOutrunsItsTombstonesIsRejectedButNotEmptied(t *testing.T) {
+func TestCacheThatOutrunsItsTombstonesIsRejectedButNotEmptied(t *testing.T) {
 	t.Parallel()
 	n := runSmall(t, smallIndex)
 	n.reload(t, strings.Replace(nodetest.EvictingTokens, "max-size=1MiB ", "", 1))
@@ -183,7 +183,7 @@ func TestACacheThatOutrunsItsTombstonesIsRejectedButNotEmptied(t *testing.T) {
 	}
 }
 
-func TestACacheOfPlainKeysEvictsAtItsSizeLimit(t *testing.T) {
+func TestCacheOfPlainKeysEvictsAtItsSizeLimit(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, "write "+nodetest.EvictingToken+" prefix=cache/ max-size=64KiB evict=true")
 	n.put(t, "session", "kept")
@@ -242,7 +242,7 @@ func (n *sharedNode) writeAll(t *testing.T, records []replication.Record) {
 	}
 }
 
-func TestAnApplicationWithTooManyTombstonesIsRejectedFirst(t *testing.T) {
+func TestApplicationWithTooManyTombstonesIsRejectedFirst(t *testing.T) {
 	t.Parallel()
 	for _, cause := range []string{"deleted", "expired"} {
 		t.Run(cause, func(t *testing.T) {
@@ -299,7 +299,7 @@ func TestAnApplicationWithTooManyTombstonesIsRejectedFirst(t *testing.T) {
 	}
 }
 
-func TestANodeThatIsShortOfMemoryPurgesEarly(t *testing.T) {
+func TestNodeThatIsShortOfMemoryPurgesEarly(t *testing.T) {
 	t.Parallel()
 	n := runSmall(t, floodedIndex)
 	n.index.Update(n.membership.Snapshot().Members, n.members.View())
@@ -365,7 +365,7 @@ func wantDrainable(c nodetest.DatabaseClient, t *testing.T) {
 	nodetest.Await(t, "space for a write", func() bool { return c.Do("set", "small", "x") == "OK" })
 }
 
-func TestAFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
+func TestFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.SharedTokens+"write "+nodetest.CacheToken+" name=jobs db=9 max-size=1MiB\n")
 	n.createDatabase(t, head.Settings{Redeliver: true})
@@ -389,7 +389,7 @@ func TestAFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
 	wantDrainable(c, t)
 }
 
-func TestAFullIndexAllowsDraining(t *testing.T) {
+func TestFullIndexAllowsDraining(t *testing.T) {
 	t.Parallel()
 	n := runSmall(t, smallIndex)
 	n.createDatabase(t, head.Settings{Redeliver: true})

@@ -310,7 +310,7 @@ func TestNoRouteReachesAKeyOutsideTheScope(t *testing.T) {
 
 // The walk above proves nothing if its examples are invalid. With an admin token, each example that
 // names keys must therefore reveal a canary or change a key.
-func TestTheRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
+func TestRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
 	t.Parallel()
 	plain, databases := runShared(t, nodetest.SharedTokens), runShared(t, nodetest.SharedTokens)
 	plain.plantCanaries(t)
@@ -345,7 +345,7 @@ func TestTheRouteExamplesReachForeignKeysWithoutAScope(t *testing.T) {
 	}
 }
 
-func TestAScopedTokenUsesItsOwnKeysOverHTTP(t *testing.T) {
+func TestScopedTokenUsesItsOwnKeysOverHTTP(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.SharedTokens+"read token-that-only-reads prefix=config/web/\n")
 	n.plantCanaries(t)
@@ -391,7 +391,7 @@ func (n *sharedNode) reload(t *testing.T, tokens string) {
 	}
 }
 
-func TestAWatchStaysInItsScopeAndEndsWithItsToken(t *testing.T) {
+func TestWatchStaysInItsScopeAndEndsWithItsToken(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.SharedTokens)
 	watch := func(text string) *bufio.Scanner {
@@ -599,7 +599,7 @@ func TestNoCommandLeavesItsScopeWithinADatabase(t *testing.T) {
 	admin.Want("multi", "+OK", "get other", "+QUEUED", "exec", canary)
 }
 
-func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
+func TestScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
 	t.Parallel()
 	const plainToken = "token-for-plain-keys"
 	n := runShared(t, nodetest.RedisTokens+"write "+plainToken+" prefix=config/\n")
@@ -632,7 +632,7 @@ func TestAScopedTokenUsesItsOwnKeysOverRedis(t *testing.T) {
 	n.DialAs(t, nodetest.MonitorToken).Want("info server", "# Server...", "config get appendonly", "appendonly yes", "client setname exporter", "+OK", "dbsize", "-NOPERM...")
 }
 
-func TestAScopedTokenSeesAndClosesOnlyClientsInItsScope(t *testing.T) {
+func TestScopedTokenSeesAndClosesOnlyClientsInItsScope(t *testing.T) {
 	t.Parallel()
 	const neighbourToken = "token-of-database-ten"
 	n := runShared(t, nodetest.SharedTokens+"write "+neighbourToken+" db=10\n")

@@ -20,7 +20,7 @@ import (
 	"github.com/protocol7/snakes/test/support/seed"
 )
 
-func TestThePasswordDoesNotAuthenticateNodes(t *testing.T) {
+func TestPasswordDoesNotAuthenticateNodes(t *testing.T) {
 	t.Parallel()
 	const password = "0123456789abcdef0123"
 	a := run(t, Config{Password: password})
@@ -52,7 +52,7 @@ func TestNodesWithAPasswordAndASecretFormACluster(t *testing.T) {
 	b.DialRedis(t).Want("get k", "-NOAUTH...")
 }
 
-func TestAnApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
+func TestApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
 	t.Parallel()
 	const limit, pageOnDisk = 1 << 20, 8 << 10
 	page := strings.Repeat("p", 8000)

@@ -148,7 +148,7 @@ func TestOnlyLocalRequestsRunWithoutAConfirmation(t *testing.T) {
 	}
 }
 
-func TestAStartingNodeDoesNotCallAStoredTokenInvalid(t *testing.T) {
+func TestStartingNodeDoesNotCallAStoredTokenInvalid(t *testing.T) {
 	t.Parallel()
 	n := newNode(Config{Password: nodetest.AdminToken})
 	cluster.Must(t, n.credentials.Load(n.logger))
@@ -165,7 +165,7 @@ func TestAStartingNodeDoesNotCallAStoredTokenInvalid(t *testing.T) {
 	}
 }
 
-func TestASingleNodeWithStoredTokensStaysOutOfAMerge(t *testing.T) {
+func TestSingleNodeWithStoredTokensStaysOutOfAMerge(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.OnlyAdmin)
 	n.CreateToken(t, "shop", "")
@@ -209,7 +209,7 @@ func BenchmarkTokenKinds(b *testing.B) {
 	}
 }
 
-func TestTheOverviewShowsAReachedSizeLimit(t *testing.T) {
+func TestOverviewShowsAReachedSizeLimit(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.OnlyAdmin)
 	shop := n.CreateToken(t, "shop", "db=1").Token
@@ -231,7 +231,7 @@ func TestTheOverviewShowsAReachedSizeLimit(t *testing.T) {
 	}
 }
 
-func TestUsageTellsTwoTokensOfAnApplicationApart(t *testing.T) {
+func TestTokenUsageDistinguishesTwoTokensOfAnApplication(t *testing.T) {
 	t.Parallel()
 	const newToken = "new-token-of-the-shop"
 	n := runShared(t, nodetest.SharedTokens)

@@ -29,7 +29,7 @@ func runReplica(t *testing.T, member *running, cfg Config) *running {
 	return r
 }
 
-func TestASmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
+func TestSmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", Memory: nodetest.LargeNode})
 	a.createDatabase(t, head.Settings{})
@@ -41,7 +41,7 @@ func TestASmallReplicaLowersOnlyItsOwnLimit(t *testing.T) {
 	}
 }
 
-func TestARestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
+func TestRestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
 	a.createDatabase(t, head.Settings{})
@@ -71,7 +71,7 @@ func TestARestartedReplicaServesLocalReadsWithoutMembers(t *testing.T) {
 	}
 }
 
-func TestAStoppedReplicaDoesNotBlockACreation(t *testing.T) {
+func TestStoppedReplicaDoesNotBlockACreation(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
 	other := runReplica(t, a, Config{Name: "other"})
@@ -111,7 +111,7 @@ func TestDifferentFlagsAreReportedWithoutQueryingTheNode(t *testing.T) {
 	}
 }
 
-func TestAReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
+func TestReplicaThatIsTooSmallStopsBeingReadyAndThenLeaves(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", Memory: nodetest.LargeNode})
 	ctx, cancel := context.WithCancel(t.Context())

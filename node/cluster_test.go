@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/test/support/nodetest"
 )
 
-func TestOnlyANodeThatMembersCouldFindMayBeExpected(t *testing.T) {
+func TestMayBeExpectedOnlyIfMembersCanFindTheNode(t *testing.T) {
 	password := strings.Repeat("p", 32)
 	for name, row := range map[string]struct {
 		cfg  Config
@@ -49,7 +49,7 @@ func runFounder(t *testing.T, cfg Config) *running {
 	return run(t, cfg)
 }
 
-func TestTheFirstBackupWaitsUntilTheClusterHasFormed(t *testing.T) {
+func TestFirstBackupWaitsUntilTheClusterHasFormed(t *testing.T) {
 	t.Parallel()
 	a := runFounder(t, Config{BackupTo: t.TempDir(), BackupInterval: time.Second})
 	time.Sleep(time.Second) // the scheduler checks about 20 times
@@ -60,7 +60,7 @@ func TestTheFirstBackupWaitsUntilTheClusterHasFormed(t *testing.T) {
 	nodetest.Await(t, "a backup", func() bool { return a.backups.Status().Last != nil })
 }
 
-func TestAFounderAcceptsWritesOnlyOnceAMajorityHasJoined(t *testing.T) {
+func TestFounderAcceptsWritesOnlyOnceAMajorityHasJoined(t *testing.T) {
 	t.Parallel()
 	a := runFounder(t, Config{})
 	if got := a.Ask(t, "PUT", "/k", "v"); !strings.HasPrefix(got, "503") {
@@ -156,7 +156,7 @@ func TestNodeWithUnknownTimeReplacesButDoesNotReadValuesWithATTL(t *testing.T) {
 }
 
 // The kernel decides whether the clock counts as synchronised, so the test accepts either state.
-func TestTheClockIsRemarkedOnOnlyWhileValuesExpire(t *testing.T) {
+func TestUnsynchronisedClockIsReportedOnlyWhileValuesHaveATTL(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Name: "a"})
 	for _, step := range []struct {

@@ -44,7 +44,7 @@ func TestJoinRejectsInvalidSRVNames(t *testing.T) {
 	}
 }
 
-func TestOpenSaysWhatIsWrongAndWhatToRun(t *testing.T) {
+func TestOpenErrorsSuggestACommand(t *testing.T) {
 	for name, test := range map[string]struct {
 		cfg  Config
 		want string
@@ -107,7 +107,7 @@ func TestValidateListsTheProblemsOfScheduledBackups(t *testing.T) {
 	}
 }
 
-func TestAddressesThatFitEachOtherAreTaken(t *testing.T) {
+func TestValidateAcceptsCompatibleAddresses(t *testing.T) {
 	for _, cfg := range []Config{
 		{Bind: "[::1]", Join: []string{"[::1]:9000"}},
 		{Bind: "localhost", Join: []string{"[::1]:9000"}},

@@ -77,7 +77,7 @@ func TestFirstUseCreatesAtMostAThousandDatabases(t *testing.T) {
 	c.Retry("set key value", "OK")
 }
 
-func TestAStandaloneNodeWithEmptyDatabasesStartsEmptyOnceItHasSeeds(t *testing.T) {
+func TestStandaloneNodeWithEmptyDatabasesStartsEmptyOnceItHasSeeds(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
 	a.DialDatabase(t).Want("get key", "nil")
@@ -264,7 +264,7 @@ func TestKeysThatArriveAfterTheUpgradeNeedNoChoice(t *testing.T) {
 	run(t, Config{Data: n.cfg.Data}).DialZero(t).Retry("incr config", "1")
 }
 
-func TestTheCopyIntoDatabaseZero(t *testing.T) {
+func TestCopyIntoDatabaseZeroKeepsTheOriginalKeys(t *testing.T) {
 	t.Parallel()
 	almostTooLong := strings.Repeat("a", 254)
 	shortened := client.ShortenName(strings.Repeat("b", 300))
@@ -295,7 +295,7 @@ func TestTheCopyIntoDatabaseZero(t *testing.T) {
 	}
 }
 
-func TestTheCopyIntoDatabaseZeroMustFitOnEveryMember(t *testing.T) {
+func TestCopyIntoDatabaseZeroMustFitOnEveryMember(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a", AnyKeys: true})
 	small := newNode(Config{Name: "small", Data: t.TempDir(), Bind: loopback, AnyKeys: true, Join: []string{a.Address()}})
@@ -336,7 +336,7 @@ func TestDroppingACopyThatLacksMemoryFreesThatMemory(t *testing.T) {
 	n.AwaitResponse(t, http.MethodPut, "/new", "value", "201")
 }
 
-func TestARestorePassesOnASharedDatabaseZero(t *testing.T) {
+func TestRestorePreservesASharedDatabaseZero(t *testing.T) {
 	t.Parallel()
 	shared, isShared := runUpgraded(t, "cart").download(t)
 	if !isShared {
@@ -373,7 +373,7 @@ func TestARestorePassesOnASharedDatabaseZero(t *testing.T) {
 	n.DialZero(t).Retry("incr cart", "2")
 }
 
-func TestARestoreDoesNotConvertPlainKeys(t *testing.T) {
+func TestRestoreDoesNotConvertPlainKeys(t *testing.T) {
 	t.Parallel()
 	source := run(t, Config{AtomicDatabases: []string{"5"}})
 	source.AwaitResponse(t, http.MethodPut, "/5/job", "redis", "201")
@@ -384,7 +384,7 @@ func TestARestoreDoesNotConvertPlainKeys(t *testing.T) {
 	n.AwaitResponse(t, http.MethodGet, "/-/databases", "", `{"databases":[]}`)
 }
 
-func TestAPutCreatesItsDatabase(t *testing.T) {
+func TestPutCreatesItsDatabase(t *testing.T) {
 	t.Parallel()
 	r := run(t, Config{})
 	r.Call(t, "GET /5/name").Want("404 ...")
@@ -404,7 +404,7 @@ func TestAPutCreatesItsDatabase(t *testing.T) {
 	run(t, Config{Memory: nodetest.MediumNode}).Call(t, "PUT /7/large "+large).Want("201")
 }
 
-func TestANumberedKeyStaysPlainUntilARedisClientUsesItsDatabase(t *testing.T) {
+func TestNumberedKeyStaysPlainUntilARedisClientUsesItsDatabase(t *testing.T) {
 	t.Parallel()
 	r := run(t, Config{})
 	r.Call(t, "PUT /2024/report text").Want("201")
@@ -419,7 +419,7 @@ func TestANumberedKeyStaysPlainUntilARedisClientUsesItsDatabase(t *testing.T) {
 	r.Call(t, "GET /2024/report").Want("200 text")
 }
 
-func TestANodeThatIsItsOnlySeedCreatesTheListedDatabases(t *testing.T) {
+func TestNodeThatIsItsOnlySeedCreatesTheListedDatabases(t *testing.T) {
 	t.Parallel()
 	first := run(t, Config{}) // only to find a port that is free for TCP and UDP
 	address := first.Address()
@@ -431,7 +431,7 @@ func TestANodeThatIsItsOnlySeedCreatesTheListedDatabases(t *testing.T) {
 	})
 }
 
-func TestAMissingAbsoluteBackupDirectoryIsReportedUntilItExists(t *testing.T) {
+func TestMissingAbsoluteBackupDirectoryIsReportedUntilItExists(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "unmounted")
 	r := run(t, Config{BackupTo: dir, BackupInterval: time.Second})

@@ -254,7 +254,7 @@ func TestScriptsThatPublishAreForwarded(t *testing.T) {
 }
 
 // The client's node publishes the messages of a script, so the owner must not commit one whose messages would be lost.
-func TestAForwardedScriptFailsIfItsNodeCannotPublish(t *testing.T) {
+func TestForwardedScriptFailsIfItsNodeCannotPublish(t *testing.T) {
 	t.Parallel()
 	r := startRivals(t, head.Settings{})
 	const script = "redis.call('publish', KEYS[1], 'news') return redis.call('incr', KEYS[1])"
@@ -312,7 +312,7 @@ func TestHTTPRequestsAreForwarded(t *testing.T) {
 	})
 }
 
-func TestAForwardedPopReturnsTheJobOfADisconnectedWorker(t *testing.T) {
+func TestForwardedPopReturnsTheJobOfADisconnectedWorker(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux reports that a client has disconnected")
 	}
@@ -405,7 +405,7 @@ func TestPipelinedBlocksAndMessagesShareTheirCommits(t *testing.T) {
 	}
 }
 
-func TestAFailedBlockAffectsOnlyItself(t *testing.T) {
+func TestFailedBlockAffectsOnlyItself(t *testing.T) {
 	t.Parallel()
 	r := startRivals(t, head.Settings{})
 	const (
@@ -454,7 +454,7 @@ func TestPipelinedMessagesKeepTheirOrderAndPrecedeABlockingCommand(t *testing.T)
 	})
 }
 
-func TestAMessageWaitsForTheWritesBeforeIt(t *testing.T) {
+func TestMessageWaitsForTheWritesBeforeIt(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
 	n.createDatabase(t, head.Settings{})

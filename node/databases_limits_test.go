@@ -59,7 +59,7 @@ func TestDecodedMembersAreLimited(t *testing.T) {
 	c.Want("llen 0", "200000")
 }
 
-func TestAnOversizedReplyFailsBeforeAnExclusiveRun(t *testing.T) {
+func TestOversizedReplyFailsBeforeAnExclusiveRun(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Memory: nodetest.LargeNode})
 	n.createDatabase(t, head.Settings{})
@@ -119,7 +119,7 @@ func TestDatabasesAcceptLargeValuesByDefault(t *testing.T) {
 	}
 }
 
-func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
+func TestTransactionAboveTheLimitsReturnsAdvice(t *testing.T) {
 	t.Parallel()
 	for memory, want := range map[int64][]string{
 		nodetest.MediumNode: {"memory limit of 50331648 bytes", "Give more to a."},
@@ -147,7 +147,7 @@ func TestATransactionAboveTheLimitsSaysWhatHelps(t *testing.T) {
 	}
 }
 
-func TestADatabaseListsWholeNames(t *testing.T) {
+func TestDatabaseListsWholeNames(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.createDatabase(t, head.Settings{})
@@ -204,7 +204,7 @@ func TestMissingAndUnusedNameRecordsAreRepaired(t *testing.T) {
 	c.Want("keys *", "["+nodetest.LongName+"]")
 }
 
-func TestARestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
+func TestRestoreUnderAnotherNumberKeepsOrCountsLongKeys(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{AnyKeys: true})
 	n.createDatabase(t, head.Settings{})
@@ -308,7 +308,7 @@ func TestScriptsAboveTheLimitsAreReported(t *testing.T) {
 	}
 }
 
-func TestTheBusiestKeysIncludeThoseOfScriptsAndBlockingPops(t *testing.T) {
+func TestBusiestKeysIncludeThoseOfScriptsAndBlockingPops(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
 	n.quotas.HotKeys.SamplesAll = true

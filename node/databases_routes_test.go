@@ -140,7 +140,7 @@ func TestArchivesDoNotChangeDatabases(t *testing.T) {
 	}
 }
 
-func TestTheStatusReportsAnUnfinishedRestore(t *testing.T) {
+func TestStatusReportsAnUnfinishedRestore(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	a.createDatabase(t, head.Settings{})
@@ -189,7 +189,7 @@ func listedSizes(t *testing.T, response string) map[string]int64 {
 	return sizes
 }
 
-func TestALargeCollectionHasItsRealSizeEverywhere(t *testing.T) {
+func TestLargeCollectionReportsItsRealSizeOnAllRoutes(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.SharedTokens)
 	n.createDatabase(t, head.Settings{})
@@ -285,7 +285,7 @@ func TestMeasuringCollectionsDoesNotReadOtherRecords(t *testing.T) {
 	}
 }
 
-func TestTheDatabasesPageKnowsDatabaseZero(t *testing.T) {
+func TestDatabasesPageKnowsDatabaseZero(t *testing.T) {
 	t.Parallel()
 	r := run(t, Config{AtomicDatabases: []string{"0-15"}})
 	nodetest.Await(t, "the databases", func() bool { return len(dbhealth.Numbers(r.databaseHealth(), dbhealth.Ready)) == 16 })
@@ -311,7 +311,7 @@ func (n *sharedNode) dialDatabase(t *testing.T, token string, database int) node
 
 var markup = regexp.MustCompile(`(\s|<[^>]*>)+`)
 
-func TestTheDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
+func TestDatabasesPageLeadsToTheLargestCollections(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.RedisTokens)
 	n.createDatabase(t, head.Settings{})

@@ -272,7 +272,7 @@ func TestWatchesNameAPagedCollectionAndNeverItsPages(t *testing.T) {
 }
 
 // A node admits 512 writes at a time, so the final push also shows that waiters hold no admission slot.
-func TestAThousandIdleWorkersWriteNothing(t *testing.T) {
+func TestThousandIdleWorkersWriteNothing(t *testing.T) {
 	a, b := runTwo(t, Config{})
 	a.createDatabase(t, head.Settings{Redeliver: true})
 	workers := make([]nodetest.DatabaseClient, 1000)

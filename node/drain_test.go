@@ -97,7 +97,7 @@ func TestDrainKeepsClientsUntilBalancersHaveNoticed(t *testing.T) {
 	}
 }
 
-func TestIdleConnectionsBehindABalancerGetALastCall(t *testing.T) {
+func TestDrainClosesIdleConnectionsAfterBalancersHaveNoticed(t *testing.T) {
 	t.Parallel()
 	for _, stops := range []bool{false, true} {
 		a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers}, false)
@@ -139,7 +139,7 @@ func TestUndrainCancelsThePendingDisconnect(t *testing.T) {
 	}
 }
 
-func TestAStopContinuesTheWaitOfADrain(t *testing.T) {
+func TestStopContinuesTheWaitOfADrain(t *testing.T) {
 	t.Parallel()
 	a, client := runBehindBalancer(t, Config{AwaitBalancers: awaitsBalancers, DrainTimeout: 6 * time.Second}, false)
 	drain := a.startDrain(t)
@@ -154,7 +154,7 @@ func TestAStopContinuesTheWaitOfADrain(t *testing.T) {
 	}
 }
 
-func TestATransactionFinishesDuringADrain(t *testing.T) {
+func TestTransactionFinishesDuringADrain(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{})
 	a.createDatabase(t, head.Settings{})

@@ -97,7 +97,7 @@ func TestHTTPRefusesCommandsForConnectionsAndNodes(t *testing.T) {
 
 const skippedResult = `{"error":"ERR not executed...","written":false}`
 
-func TestAPipelineStopsAfterARejectedChangeOfContext(t *testing.T) {
+func TestPipelineStopsAfterARejectedChangeOfContext(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
 	n.createDatabase(t, head.Settings{})
@@ -424,7 +424,7 @@ func TestReleasedLockExpiresAfterItsTTLAndItsToken(t *testing.T) {
 	})
 }
 
-func TestLockingLeavesOtherJSONAlone(t *testing.T) {
+func TestLockDoesNotOverwriteOtherJSON(t *testing.T) {
 	t.Parallel()
 	forPlainKeysAndADatabase(t, func(t *testing.T, prepare func(*running)) {
 		n := run(t, Config{AnyKeys: true})
@@ -478,7 +478,7 @@ func (r *running) startWait(t *testing.T, path string) *nodetest.HTTPCall {
 	return waiter
 }
 
-func TestAWaitingReadReturnsAfterEachKindOfChange(t *testing.T) {
+func TestWaitingReadReturnsAfterEachKindOfChange(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{AnyKeys: true})
 	a.createDatabase(t, head.Settings{})
@@ -506,7 +506,7 @@ func TestAWaitingReadReturnsAfterEachKindOfChange(t *testing.T) {
 	a.Call(t, "PUT /k?wait=1s x").Want("400 ...GET /KEY?wait=60s...")
 }
 
-func TestAWaitingReadEndsWithItsToken(t *testing.T) {
+func TestWaitingReadFailsWhenItsTokenIsRevoked(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.SharedTokens)
 	waiter := n.Call(t, "GET /1/k?wait=1h", "Authorization", "Bearer "+nodetest.ShopToken)
@@ -515,7 +515,7 @@ func TestAWaitingReadEndsWithItsToken(t *testing.T) {
 	waiter.Want("503 ...token was withdrawn...")
 }
 
-func TestAWaitingReadEndsWhenItsNodeStops(t *testing.T) {
+func TestWaitingReadFailsWhenItsNodeStops(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
 	waiter := n.startWait(t, "/k")
@@ -524,7 +524,7 @@ func TestAWaitingReadEndsWhenItsNodeStops(t *testing.T) {
 }
 
 // A client that copies the values of a watch to other keys gets collections of the same types.
-func TestAWatchPreservesTheTypeOfACollection(t *testing.T) {
+func TestWatchPreservesTheTypeOfACollection(t *testing.T) {
 	t.Parallel()
 	n := runShared(t, nodetest.SharedTokens)
 	redis := n.DialAs(t, nodetest.AdminToken)
@@ -737,7 +737,7 @@ func TestDatabaseChangesFinishAfterADisconnect(t *testing.T) {
 	finish(http.MethodDelete, "/-/databases/7", admin.Info{Number: 7, State: head.Absent})
 }
 
-func TestADisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {
+func TestDisconnectStopsARestoreButNotItsCreationOfADatabase(t *testing.T) {
 	t.Parallel()
 	n := runImpatientCluster(t)
 	n.awaitSuccess(http.MethodPut, "/9/k 1")

@@ -40,7 +40,7 @@ func ended(t *testing.T, nodes ...*running) (of []*running) {
 	return of
 }
 
-func TestOfAllThatLeaveAtOnceTheLastStaysAndServes(t *testing.T) {
+func TestConcurrentLeavesKeepTheLastMemberServing(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	if got := a.Ask(t, "PUT", "/foo?w=all", "bar"); got != "201" {
@@ -84,7 +84,7 @@ func TestOfAllThatLeaveAtOnceTheLastStaysAndServes(t *testing.T) {
 }
 
 // A node that leaves must not take the cluster's writes with it.
-func TestNobodyLeavesAClusterThatCouldNotServeWithoutIt(t *testing.T) {
+func TestLeaveIsRejectedIfTooFewMembersStay(t *testing.T) {
 	t.Parallel()
 	a, b, c := runThree(t, Config{})
 	c.End()
@@ -148,7 +148,7 @@ func knows(n *Node, other *running) bool {
 }
 
 // The other nodes reject a removed node, so it would never learn that they have its writes.
-func TestWhoIsRemovedAlreadyWaitsForNobodyToHaveEverything(t *testing.T) {
+func TestLeaveSkipsTheHandoffIfTheNodeWasRemoved(t *testing.T) {
 	t.Parallel()
 	var mute atomic.Pointer[running]
 	a := run(t, Config{Name: "a"})
@@ -222,7 +222,7 @@ func TestSurplusStepOutlastsItsDeadlineOnlyForTheQuorum(t *testing.T) {
 
 // Nodes a, d and e of five accept a write while b and c are down. Then d and e are permanently
 // lost, and b and c, which are still catching up, would form a majority without a.
-func TestWhoIsForgottenTakesNoAcknowledgedWriteAlong(t *testing.T) {
+func TestForgetLosesNoAcknowledgedWrite(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "a"})
 	join := func(name string, bytesPerSecond int64) *running {
@@ -263,7 +263,7 @@ func TestWhoIsForgottenTakesNoAcknowledgedWriteAlong(t *testing.T) {
 
 // A node can be stopped after it has saved its removal and before it has archived its data. NoRejoin
 // must not keep it down then, because it has not left.
-func TestAVacatedNodeRejoinsDespiteNoRejoin(t *testing.T) {
+func TestVacatedNodeRejoinsDespiteNoRejoin(t *testing.T) {
 	dir := t.TempDir()
 	store, err := disk.Open(disk.Config{Dir: dir})
 	if err != nil {

@@ -32,7 +32,7 @@ import (
 
 // A single node serves at the default consistency levels from its first request, which may arrive
 // before it runs.
-func TestALoneNodeServesItsFirstRequest(t *testing.T) {
+func TestSingleNodeServesItsFirstRequest(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Data: t.TempDir()}
 	for _, start := range []string{"first", "second"} {
@@ -50,7 +50,7 @@ func TestALoneNodeServesItsFirstRequest(t *testing.T) {
 	}
 }
 
-func TestAdvertisedNameMustResolveBeforeAnythingIsPromised(t *testing.T) {
+func TestAdvertisedNameMustResolveAtStartup(t *testing.T) {
 	var out strings.Builder
 	// The name is invalid, so no DNS query is sent.
 	_, err := Open(Config{Data: t.TempDir(), Advertise: "nobody-.", Output: &out})
@@ -59,7 +59,7 @@ func TestAdvertisedNameMustResolveBeforeAnythingIsPromised(t *testing.T) {
 	}
 }
 
-func TestAPortThatIsTakenIsNamed(t *testing.T) {
+func TestOpenErrorNamesThePortInUse(t *testing.T) {
 	a := run(t, Config{})
 	port := int(a.transport.Addr().Port())
 	if _, err := Open(Config{Data: t.TempDir(), Port: port}); err == nil || !strings.Contains(err.Error(), fmt.Sprint(port)) {
@@ -67,7 +67,7 @@ func TestAPortThatIsTakenIsNamed(t *testing.T) {
 	}
 }
 
-func TestANodeSaysWhomItWaitsFor(t *testing.T) {
+func TestAdviceNamesTheMissingMembers(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	for _, n := range []*running{a, b} {
@@ -94,7 +94,7 @@ func TestANodeSaysWhomItWaitsFor(t *testing.T) {
 }
 
 // Explicitly configured names are kept, even if they are equal.
-func TestNodesSayThatTheyHaveOneName(t *testing.T) {
+func TestAdviceReportsDuplicateNodeNames(t *testing.T) {
 	t.Parallel()
 	a := run(t, Config{Name: "debian-9000"})
 	b := run(t, Config{Name: "debian-9000", Join: []string{a.Address()}})
@@ -105,7 +105,7 @@ func TestNodesSayThatTheyHaveOneName(t *testing.T) {
 	}
 }
 
-func TestTheBannerPromisesWhatHolds(t *testing.T) {
+func TestBannerMatchesTheConfiguration(t *testing.T) {
 	t.Parallel()
 	secret, data := nodetest.SecretFile(t, nodetest.OldSecret), t.TempDir()
 	tokens := nodetest.SecretFile(t, "admin "+strings.Repeat("t", 40))
@@ -150,7 +150,7 @@ func TestTheBannerPromisesWhatHolds(t *testing.T) {
 	}
 }
 
-func TestNoLineOfANodeNamesAKey(t *testing.T) {
+func TestLogsContainNoKeyNames(t *testing.T) {
 	out, log := webtest.Log(hclog.Info)
 	n := newNode(Config{Logger: log})
 	for _, of := range []hclog.Logger{n.logger, n.logger.Named("disk"), n.cfg.Logger.Named("http"), n.cfg.Logger.With("error", "key Secret: bad")} {
@@ -175,7 +175,7 @@ func longOpening(t *testing.T, cfg Config) *startReporter {
 	return &startReporter{node: n, ctx: t.Context()}
 }
 
-func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
+func TestStartupReportsItsProgress(t *testing.T) {
 	t.Parallel()
 	var told []string
 	o := longOpening(t, Config{Notify: func(state string) error { told = append(told, state); return nil }})
@@ -227,7 +227,7 @@ func TestANodeThatReadsItsDataSaysHowFarItIs(t *testing.T) {
 
 // A node that has not joined rejects unauthorized requests itself, instead of leaving that to the
 // next node.
-func TestANodeInNoClusterAsksForTheSameTokens(t *testing.T) {
+func TestNodeWithoutAClusterChecksTokens(t *testing.T) {
 	t.Parallel()
 	n := newNode(Config{TokenFile: "loaded below"})
 	set, err := token.Parse([]byte("read the-token-that-reads\nwrite the-token-that-writes\nadmin the-token-for-admins\n"))
@@ -263,7 +263,7 @@ func TestANodeInNoClusterAsksForTheSameTokens(t *testing.T) {
 	}
 }
 
-func TestAShortStartTakesThePortOnlyWhenItIsOver(t *testing.T) {
+func TestShortStartupListensOnlyAfterLoading(t *testing.T) {
 	t.Parallel()
 	o := longOpening(t, Config{})
 	o.next = time.Now().Add(time.Hour)
@@ -273,7 +273,7 @@ func TestAShortStartTakesThePortOnlyWhenItIsOver(t *testing.T) {
 	o.close()
 }
 
-func TestALongStartEndsWhenThePortIsTaken(t *testing.T) {
+func TestLongStartupFailsIfThePortIsInUse(t *testing.T) {
 	t.Parallel()
 	other, err := net.Listen("tcp", loopback+":0")
 	if err != nil {
@@ -287,7 +287,7 @@ func TestALongStartEndsWhenThePortIsTaken(t *testing.T) {
 	o.close()
 }
 
-func TestANodeThatIsToEndWhileItReadsItsDataDoesSo(t *testing.T) {
+func TestStartupCanBeCancelledWhileLoading(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ctx, end := context.WithCancel(t.Context())

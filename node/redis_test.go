@@ -265,7 +265,7 @@ func TestPipelinedRequestsDoNotShareTheReplyLimit(t *testing.T) {
 	}
 }
 
-func TestAPipelineWaitsForItsReaderAndEndsWithItsToken(t *testing.T) {
+func TestPipelineWaitsForItsReaderAndStopsWhenItsTokenIsRevoked(t *testing.T) {
 	t.Parallel()
 	const count = 24 // they fit into one read
 	admin := "admin " + nodetest.AdminToken + "\n"
@@ -288,7 +288,7 @@ func TestAPipelineWaitsForItsReaderAndEndsWithItsToken(t *testing.T) {
 }
 
 // A reply that waited for memory would keep its value, so the newer value shows that the command has waited instead.
-func TestALargeReplyAfterSmallOnesIsNotKeptWithoutMemory(t *testing.T) {
+func TestLargeReplyAfterSmallOnesIsNotKeptWithoutMemory(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
 	n.createDatabase(t, head.Settings{})
@@ -309,7 +309,7 @@ func TestALargeReplyAfterSmallOnesIsNotKeptWithoutMemory(t *testing.T) {
 	})
 }
 
-func TestAPipelineWithAWriteIsNotRepeatedForLackOfMemory(t *testing.T) {
+func TestPipelineWithAWriteIsNotRepeatedForLackOfMemory(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{})
 	n.createDatabase(t, head.Settings{})
@@ -354,7 +354,7 @@ func TestEventsNameMembersAndTheDatabaseOfAFlush(t *testing.T) {
 	}
 }
 
-func TestTrackingInvalidatesWhatAClientHasCached(t *testing.T) {
+func TestTrackingInvalidatesCachedKeys(t *testing.T) {
 	t.Parallel()
 	a, b := runTwo(t, Config{})
 	awaitRoster(t, a, b)

@@ -40,7 +40,7 @@ func runThreeWithTokens(t *testing.T, tokens string) (nodes []*sharedNode, cfg C
 	return nodes, cfg
 }
 
-func TestANewMemberWaitsForTheCurrentTokenFileButAReplicaDoesNot(t *testing.T) {
+func TestNewMemberWaitsForTheCurrentTokenFileButAReplicaDoesNot(t *testing.T) {
 	t.Parallel()
 	_, cfg := runThreeWithTokens(t, nodetest.SharedTokens)
 	n := runWithTokens(t, cfg, nodetest.EvictingTokens)
@@ -52,7 +52,7 @@ func TestANewMemberWaitsForTheCurrentTokenFileButAReplicaDoesNot(t *testing.T) {
 	nodetest.Await(t, "the replica as the only node with another file", func() bool { return n.settings.CountOtherTokenFiles() == 1 })
 }
 
-func TestANodeDoesNotEvictAgainstAMajority(t *testing.T) {
+func TestNodeDoesNotEvictAgainstAMajority(t *testing.T) {
 	t.Parallel()
 	nodes, _ := runThreeWithTokens(t, nodetest.EvictingTokens)
 	a := nodes[0]
@@ -69,7 +69,7 @@ func TestANodeDoesNotEvictAgainstAMajority(t *testing.T) {
 	nodetest.Await(t, "eviction while a member is down", mayEvict)
 }
 
-func TestOnlyAContradictedNodeWaitsForSlowMembers(t *testing.T) {
+func TestTokenCheckWaitsForSlowMembersOnlyAfterAMismatch(t *testing.T) {
 	t.Parallel()
 	n := runWithTokens(t, Config{}, nodetest.SharedTokens)
 	same := n.settings.Encode()
@@ -108,7 +108,7 @@ func startThreeWithPassword(t *testing.T) (servers []*Server, configs []Config) 
 	return servers, configs
 }
 
-func TestANewInstanceWithAnotherPasswordNamesAProcedureThatWorks(t *testing.T) {
+func TestNewInstanceWithAnotherPasswordNamesAProcedureThatWorks(t *testing.T) {
 	t.Parallel()
 	servers, configs := startThreeWithPassword(t)
 	added := configs[1]
@@ -135,7 +135,7 @@ func TestANewInstanceWithAnotherPasswordNamesAProcedureThatWorks(t *testing.T) {
 	}
 }
 
-func TestANewInstanceJoinsWithThePasswordInATokenFile(t *testing.T) {
+func TestNewInstanceJoinsWithThePasswordInATokenFile(t *testing.T) {
 	t.Parallel()
 	_, configs := startThreeWithPassword(t)
 	cfg := configs[1]
@@ -148,7 +148,7 @@ func TestANewInstanceJoinsWithThePasswordInATokenFile(t *testing.T) {
 }
 
 // A node of the previous release can still be open to clients without the confirmation.
-func TestANodeThatBypassesTheTokensOfTheMembersIsCounted(t *testing.T) {
+func TestNodeThatBypassesTheTokensOfTheMembersIsCounted(t *testing.T) {
 	t.Parallel()
 	a := runWithTokens(t, Config{}, nodetest.SharedTokens)
 	open := newNode(Config{Data: t.TempDir(), SecretFile: a.cfg.SecretFile, Bind: loopback, Join: []string{a.Address()}})
@@ -171,7 +171,7 @@ func runWithDatabase(t *testing.T, name string, isCreated bool) *running {
 	return n
 }
 
-func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
+func TestSingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		isCreatedHere, isCreatedThere bool
@@ -218,7 +218,7 @@ func TestASingleNodeMergesOnlyIfItKeepsAllLiveKeys(t *testing.T) {
 }
 
 // The second node has only the head, as after a crash before the write-back.
-func TestAKeyThatIsOnlyInTheHeadPreventsAMerge(t *testing.T) {
+func TestKeyThatIsOnlyInTheHeadPreventsAMerge(t *testing.T) {
 	t.Parallel()
 	source := runWithDatabase(t, "source", true)
 	source.Ask(t, "PUT", "/1/k", "v")
@@ -233,7 +233,7 @@ func TestAKeyThatIsOnlyInTheHeadPreventsAMerge(t *testing.T) {
 	}
 }
 
-func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
+func TestWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
 	t.Parallel()
 	n := runWithDatabase(t, "single", true)
 	cluster.Must(t, n.checkMerge(t.Context(), "", ""))
@@ -247,7 +247,7 @@ func TestAWriteAfterTheCheckCancelsTheMerge(t *testing.T) {
 	}
 }
 
-func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
+func TestMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		isUpgraded, isCreatedThere, wantMerge bool
@@ -283,7 +283,7 @@ func TestAMergeDoesNotHideDatabaseZeroFromRedisClients(t *testing.T) {
 	}
 }
 
-func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
+func TestOnlyAClientWriteMarksANodeAsUsed(t *testing.T) {
 	t.Parallel()
 	for name, commands := range map[string][]string{
 		"deleted key":   {"select 1", "set key v", "del key"},
@@ -313,7 +313,7 @@ func TestOnlyAClientWriteEndsTheUnusedState(t *testing.T) {
 }
 
 // Node a pulls so slowly that b is restarted before a has the records that only b had.
-func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
+func TestNodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 	t.Parallel()
 	b := run(t, Config{Name: "b"})
 	value := strings.Repeat("x", 600<<10) // one of them is more than half a page of a pull
@@ -363,7 +363,7 @@ func TestANodeWithDataIsReadyWhenTheOthersHaveIt(t *testing.T) {
 	}
 }
 
-func TestTheArchiveKeeperSeesASuspectDatabase(t *testing.T) {
+func TestArchiveKeeperSeesASuspectDatabase(t *testing.T) {
 	t.Parallel()
 	n := run(t, Config{Bind: loopback})
 	nodetest.Await(t, "a cluster without suspects", func() bool {

@@ -21,7 +21,7 @@ import (
 
 // The records that only a removed node has may be older than deletes whose tombstones were
 // collected.
-func TestRemovedNodeJoinsAsANewOneAndBringsNothing(t *testing.T) {
+func TestRemovedNodeRejoinsWithANewIDAndArchivesItsData(t *testing.T) {
 	t.Parallel()
 	a, b, c := runThree(t, Config{})
 	id, data := c.id, c.cfg.Data
@@ -64,7 +64,7 @@ func TestRemovedNodeJoinsAsANewOneAndBringsNothing(t *testing.T) {
 	}
 }
 
-func TestWhoStillWritesWhatWasSetAsideIsNotReadyAndCannotLeave(t *testing.T) {
+func TestMergingAnArchiveBlocksReadinessAndLeave(t *testing.T) {
 	t.Parallel()
 	a, _ := runTwo(t, Config{})
 	await(t, "ready", func() bool { return strings.HasPrefix(a.Ask(t, "GET", "/-/ready", ""), "200") })
@@ -77,7 +77,7 @@ func TestWhoStillWritesWhatWasSetAsideIsNotReadyAndCannotLeave(t *testing.T) {
 	}
 }
 
-func TestANewNodeHasNothingSetAsideFromTheStart(t *testing.T) {
+func TestNewNodeHasNoArchiveToMerge(t *testing.T) {
 	t.Parallel()
 	n, err := Open(Config{Data: t.TempDir(), Bind: loopback})
 	if err != nil {
@@ -90,7 +90,7 @@ func TestANewNodeHasNothingSetAsideFromTheStart(t *testing.T) {
 }
 
 // Otherwise a supervisor would restart the process, and archiving would start over.
-func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
+func TestNodeRespondsWhileItArchivesItsData(t *testing.T) {
 	t.Parallel()
 	n, err := Open(Config{Data: t.TempDir(), Bind: loopback})
 	if err != nil {
@@ -122,7 +122,7 @@ func TestANodeThatSetsItsDataAsideAnswersMeanwhile(t *testing.T) {
 	_ = l.Close()
 }
 
-func TestServeEndsWithWhatEndsANode(t *testing.T) {
+func TestServeReturnsFatalErrors(t *testing.T) {
 	a := run(t, Config{})
 	if err := Serve(t.Context(), Config{Data: a.cfg.Data}); err == nil || !strings.Contains(err.Error(), a.cfg.Data) {
 		t.Errorf("a directory in use: got %v", err)
@@ -187,7 +187,7 @@ func archiveOf(t *testing.T, reason string, records int) (*Node, disk.Archive) {
 }
 
 // In all other cases, such records are kept as conflicting values.
-func TestRecordsThatOnlyAnArchiveHasAreWrittenAgainIfTheNodeWentBack(t *testing.T) {
+func TestArchiveRecordsAreRewrittenOnlyAfterARollback(t *testing.T) {
 	const records = aside.MaxBatchRecords + 50 // more than one batch
 	for reason, want := range map[string]int{lifecycle.ReasonRolledBack: records, lifecycle.ReasonRemoved: 1} {
 		n, archive := archiveOf(t, reason, records)
@@ -207,7 +207,7 @@ func TestRecordsThatOnlyAnArchiveHasAreWrittenAgainIfTheNodeWentBack(t *testing.
 	}
 }
 
-func TestAnArchiveIsNotSettledBeforeItsRecordsAreWritten(t *testing.T) {
+func TestArchiveIsNotSettledBeforeItsRecordsAreWritten(t *testing.T) {
 	n, archive := archiveOf(t, lifecycle.ReasonRolledBack, 3)
 	full := errors.New("no room")
 	n.replication.Replica.Freeze(full)
@@ -219,7 +219,7 @@ func TestAnArchiveIsNotSettledBeforeItsRecordsAreWritten(t *testing.T) {
 	}
 }
 
-func TestADamagedRecordOfAnArchiveHoldsNobodyUp(t *testing.T) {
+func TestArchiveMergeSkipsACorruptRecord(t *testing.T) {
 	n, archive := archiveOf(t, lifecycle.ReasonRolledBack, 3)
 	files, err := filepath.Glob(filepath.Join(n.cfg.Data, archive.Path, "keys", "*", "old1"))
 	if err != nil || len(files) != 1 {
@@ -236,7 +236,7 @@ func TestADamagedRecordOfAnArchiveHoldsNobodyUp(t *testing.T) {
 	}
 }
 
-func TestWhoCannotLeaveOrNeedsNoRepairIsToldWhy(t *testing.T) {
+func TestLeaveAndAcceptLossExplainTheirRejection(t *testing.T) {
 	joining := run(t, Config{Join: []string{"127.0.0.1:1"}})
 	if err := errors.Join(joining.Leave(), joining.AcceptLoss()); !errors.Is(err, replication.ErrNotReady) {
 		t.Errorf("while joining: got %v, want ErrNotReady", err)

@@ -18,7 +18,7 @@ import (
 	"github.com/protocol7/snakes/node/internal/cluster/shutdown"
 )
 
-func TestShutdownKeepsToTheDrainTimeout(t *testing.T) {
+func TestShutdownRespectsTheDrainTimeout(t *testing.T) {
 	for _, row := range []struct {
 		timeout       time.Duration
 		requests, end time.Duration
@@ -44,7 +44,7 @@ func TestShutdownKeepsToTheDrainTimeout(t *testing.T) {
 	}
 }
 
-func TestShutdownLeavesBehindWhatHangs(t *testing.T) {
+func TestShutdownAbandonsAHangingStep(t *testing.T) {
 	for hanging := range len(new(Node).shutdownSteps(time.Now(), time.Second, nil)) {
 		synctest.Test(t, func(t *testing.T) {
 			var log bytes.Buffer
@@ -79,7 +79,7 @@ func TestShutdownLeavesBehindWhatHangs(t *testing.T) {
 }
 
 // Archiving is aborted only if the disk hangs or the process is asked to stop.
-func TestDataIsSetAsideHoweverLongThatTakes(t *testing.T) {
+func TestArchivingIgnoresTheDrainTimeout(t *testing.T) {
 	const timeout, needed = 10 * time.Second, 10 * time.Minute
 	for _, row := range []struct {
 		name      string
@@ -137,7 +137,7 @@ func TestDataIsSetAsideHoweverLongThatTakes(t *testing.T) {
 	}
 }
 
-func TestARequestThatNeverEndsDoesNotKeepTheNode(t *testing.T) {
+func TestShutdownDoesNotWaitForAStalledRequest(t *testing.T) {
 	for _, timeout := range []time.Duration{1, 800 * time.Millisecond} {
 		n := run(t, Config{DrainTimeout: timeout})
 		conn, err := net.Dial("tcp", n.Address())

@@ -14,7 +14,7 @@ import (
 )
 
 // A value lives for its full TTL whichever clocks are set, even while no node runs.
-func TestAValueLivesForAsLongAsItWasGiven(t *testing.T) {
+func TestTTLIsExactDespiteClockJumps(t *testing.T) {
 	for _, ids := range []string{"a", "ab", "abc", "abcd"} {
 		for _, jumping := range []string{"a", ids} {
 			for _, jump := range []time.Duration{2 * time.Hour, -2 * time.Hour} {
@@ -30,7 +30,7 @@ func TestAValueLivesForAsLongAsItWasGiven(t *testing.T) {
 
 // A new machine adopts the cluster time before it expires anything, even if the wall clocks were
 // set earlier.
-func TestANewMachineTakesTheTimeOver(t *testing.T) {
+func TestNewNodeAdoptsTheClusterTime(t *testing.T) {
 	for _, ids := range []string{"ab", "abc"} {
 		for _, jump := range []time.Duration{2 * time.Hour, -2 * time.Hour} {
 			runInCluster(t, fmt.Sprint(ids, jump), ids, setup{jumps: new(atomic.Int64), jumping: ids, boot: "1"}, func(t *testing.T, cl cluster) {
@@ -69,7 +69,7 @@ func TestANewMachineTakesTheTimeOver(t *testing.T) {
 }
 
 // Machines without a battery-backed clock start two or more hours behind, until NTP responds.
-func TestAValueOutlastsTheClocksAfterAPowerCut(t *testing.T) {
+func TestTTLSurvivesWrongClocksAfterAPowerCut(t *testing.T) {
 	const off, ttl = 2 * time.Hour, time.Hour
 	for _, behind := range []time.Duration{off, off + 24*time.Hour} {
 		runInCluster(t, behind.String(), "abc", setup{jumps: new(atomic.Int64), jumping: "abc", boot: "1"}, func(t *testing.T, cl cluster) {

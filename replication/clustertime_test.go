@@ -12,7 +12,7 @@ import (
 )
 
 // The system tier tries other cluster sizes, directions and power cuts.
-func TestAValueKeepsItsTTLWhenAllClocksJump(t *testing.T) {
+func TestValueKeepsItsTTLWhenAllClocksJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { livesThroughJump(t, "abc", "abc", 2*time.Hour, "abc") })
 }
 
@@ -80,7 +80,7 @@ func livesThroughJump(t *testing.T, ids, jumping string, jump time.Duration, res
 
 // The first node knows the time even if the roster grows before that node has contacted any
 // learner. The learners adopt its time.
-func TestTheFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
+func TestFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
 	for _, ahead := range []time.Duration{0, time.Hour, -time.Hour} {
 		runInCluster(t, ahead.String(), "abc", setup{jumps: new(atomic.Int64), skew: map[string]time.Duration{"a": ahead}, blank: "bc"}, func(t *testing.T, cl cluster) {
 			for _, n := range cl {
@@ -105,7 +105,7 @@ func TestTheFirstNodeKeepsItsTimeWhileOthersJoin(t *testing.T) {
 
 // A node that starts alone may still become a learner in another cluster, for example a seed that
 // has lost its disk. It must then adopt that cluster's time.
-func TestANodeThatStartsAloneHasAgreedWithNoOther(t *testing.T) {
+func TestClusterTimeOfASingleNodeIsNotAgreed(t *testing.T) {
 	inCluster(t, "a", setup{jumps: new(atomic.Int64)}, func(t *testing.T, cl cluster) {
 		cl.run(t)
 		time.Sleep(3 * time.Second) // some rounds of the monitor
@@ -117,7 +117,7 @@ func TestANodeThatStartsAloneHasAgreedWithNoOther(t *testing.T) {
 
 // After a reboot, two of three nodes know the time once they have caught up, if their clocks agree.
 // A learner's clock does not count.
-func TestTwoOfThreeKnowTheTimeOnceTheyHaveCaughtUp(t *testing.T) {
+func TestClusterTimeIsKnownOnceTwoOfThreeHaveCaughtUp(t *testing.T) {
 	for name, row := range map[string]struct {
 		skew map[string]time.Duration
 		want error
@@ -174,7 +174,7 @@ func TestClockReadingsFromBeforeALearnerWasSyncedDoNotCount(t *testing.T) {
 	})
 }
 
-func TestALearnerExpiresNothingByItsOwnClock(t *testing.T) {
+func TestLearnerExpiresNothingByItsOwnClock(t *testing.T) {
 	with := setup{jumps: new(atomic.Int64), skew: map[string]time.Duration{"b": 2 * time.Hour}, blank: "b"}
 	inCluster(t, "ab", with, func(t *testing.T, cl cluster) {
 		for _, n := range cl {
@@ -192,7 +192,7 @@ func TestALearnerExpiresNothingByItsOwnClock(t *testing.T) {
 }
 
 // The learner may hear that the member is synced only after their first exchange.
-func TestALearnerAdoptsTheTimeOfTheOnlyMember(t *testing.T) {
+func TestLearnerAdoptsTheTimeOfTheOnlyMember(t *testing.T) {
 	for _, ahead := range []time.Duration{time.Hour, -time.Hour} {
 		with := setup{jumps: new(atomic.Int64), skew: map[string]time.Duration{"b": ahead, "c": ahead}, blank: "bc"}
 		runInCluster(t, ahead.String(), "abc", with, func(t *testing.T, cl cluster) {
@@ -206,7 +206,7 @@ func TestALearnerAdoptsTheTimeOfTheOnlyMember(t *testing.T) {
 	}
 }
 
-func TestARestartDoesNotConfirmTheTimeOfAJoiningNode(t *testing.T) {
+func TestRestartDoesNotConfirmTheTimeOfAJoiningNode(t *testing.T) {
 	inCluster(t, "a", setup{jumps: new(atomic.Int64), boot: "1", blank: "a"}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.rosters()

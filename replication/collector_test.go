@@ -122,7 +122,7 @@ func (c *collecting) wantStats(t *testing.T, want string) {
 }
 
 // A tombstone can stop being stable while the collector waits for the disk.
-func TestTombstoneStaysIfANodeGivesUpItsDataOrComesWhileTheDiskIsAwaited(t *testing.T) {
+func TestCollectorRechecksStabilityAfterSaving(t *testing.T) {
 	for name, change := range map[string]func(c *collecting){
 		"gives up its data": func(c *collecting) {
 			c.memory.RecordSeen("b", 1, new(seen.Set))
@@ -149,7 +149,7 @@ func TestTombstoneStaysIfANodeGivesUpItsDataOrComesWhileTheDiskIsAwaited(t *test
 	}
 }
 
-func TestTombstoneGoesOnceItWasPulledFromAllForTheLeastAge(t *testing.T) {
+func TestCollectorPurgesAStableTombstoneAfterTheMinimumAge(t *testing.T) {
 	whileCollecting(t, "abc", func(t *testing.T, c *collecting) {
 		for id := range c.cluster {
 			c.put(t, id, older)
@@ -187,7 +187,7 @@ func TestTombstoneGoesOnceItWasPulledFromAllForTheLeastAge(t *testing.T) {
 	})
 }
 
-func TestOnlyTheTombstoneThatWasPulledFromAllGoes(t *testing.T) {
+func TestCollectorPurgesOnlyStableTombstones(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		for _, key := range []string{"k", "again", "twice"} {
 			v := at(-10)
@@ -215,7 +215,7 @@ func TestOnlyTheTombstoneThatWasPulledFromAllGoes(t *testing.T) {
 	})
 }
 
-func TestEachTombstoneHasItsOwnLeastAge(t *testing.T) {
+func TestCollectorAppliesTheMinimumAgePerTombstone(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		c.put(t, "b", grave)
 		c.pull("b")
@@ -233,7 +233,7 @@ func TestEachTombstoneHasItsOwnLeastAge(t *testing.T) {
 	})
 }
 
-func TestNodeThatComesDuringARoundIsWaitedFor(t *testing.T) {
+func TestCollectorWaitsForANodeThatJoinsDuringARound(t *testing.T) {
 	whileCollecting(t, "abd", func(t *testing.T, c *collecting) {
 		c.a.members.rosters("ab")
 		all := c.a.members.View().Members
@@ -251,7 +251,7 @@ func TestNodeThatComesDuringARoundIsWaitedFor(t *testing.T) {
 	})
 }
 
-func TestNodeThatIsNotSyncedCollectsNothing(t *testing.T) {
+func TestCollectorPurgesNothingWhileUnsynced(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		c.a.members.synced("a", false)
 		c.put(t, "b", grave)
@@ -282,7 +282,7 @@ func (m freezing) View() *replication.View {
 }
 
 // Messages to a frozen process stay queued, however long it is frozen.
-func TestTimeInWhichTheProcessWasFrozenDoesNotCount(t *testing.T) {
+func TestCollectorIgnoresTimeWhileTheProcessWasFrozen(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		var frozen atomic.Int64
 		cl["a"].config.Members = freezing{cl["a"].members, &frozen}
@@ -304,7 +304,7 @@ func TestTimeInWhichTheProcessWasFrozenDoesNotCount(t *testing.T) {
 	})
 }
 
-func TestTombstoneFromAheadOfTheClockStays(t *testing.T) {
+func TestCollectorKeepsATombstoneFromTheFuture(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		c.put(t, "b", tombstone("future", at(3600)))
 		c.pull("b")
@@ -317,7 +317,7 @@ func TestTombstoneFromAheadOfTheClockStays(t *testing.T) {
 	})
 }
 
-func TestNothingIsCollectedOnAnUndurableMemory(t *testing.T) {
+func TestCollectorPurgesNothingIfTheSyncHistoryCannotBeSaved(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		c.a.state.fail(errors.New("no room"))
 		c.put(t, "b", grave)
@@ -334,7 +334,7 @@ func TestNothingIsCollectedOnAnUndurableMemory(t *testing.T) {
 }
 
 // A client or node that finds no record must be able to detect that there was a tombstone.
-func TestWhatIsCollectedIsRememberedFirst(t *testing.T) {
+func TestCollectorSavesTheCollectedSetBeforePurging(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		c.a.state.onSave(func(name string) error {
 			if name == "collected" {
@@ -360,7 +360,7 @@ func TestWhatIsCollectedIsRememberedFirst(t *testing.T) {
 	})
 }
 
-func TestFailingDiskEndsARoundAndTheNextGoesOn(t *testing.T) {
+func TestCollectorRecoversFromADiskError(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		c.put(t, "b", grave)
 		c.pull("b")
@@ -387,7 +387,7 @@ func (s counting) Tombstones() iter.Seq2[string, version.Version] {
 	return s.Store.Tombstones()
 }
 
-func TestCollectorAtRestLooksAtNothingAndSavesNothing(t *testing.T) {
+func TestIdleCollectorNeitherScansNorSaves(t *testing.T) {
 	var looks atomic.Int64
 	counted := func(_ string, s replication.Store, _ *version.Clock) replication.Store { return counting{s, &looks} }
 	inCluster(t, "ab", setup{store: counted}, func(t *testing.T, cl cluster) {
@@ -451,7 +451,7 @@ func TestStatsAreUpToDateWithinSeconds(t *testing.T) {
 }
 
 // While clients delete keys, every node blocks some tombstones at any time.
-func TestTombstonesThatPassAreToldFromThoseThatStay(t *testing.T) {
+func TestCollectorReportsHowLongEachNodeHasBlockedPurging(t *testing.T) {
 	whileCollecting(t, "abc", func(t *testing.T, c *collecting) {
 		began := time.Now()
 		deleted := 0
@@ -471,7 +471,7 @@ func TestTombstonesThatPassAreToldFromThoseThatStay(t *testing.T) {
 	})
 }
 
-func TestLogTellsOnceAnHourWhoBlocksHowMany(t *testing.T) {
+func TestCollectorLogsBlockingNodesHourly(t *testing.T) {
 	whileCollecting(t, "abc", func(t *testing.T, c *collecting) {
 		c.put(t, "a", grave)
 		c.put(t, "b", grave)
@@ -499,7 +499,7 @@ func TestLogTellsOnceAnHourWhoBlocksHowMany(t *testing.T) {
 }
 
 // This test runs all components on every node.
-func TestTombstonesGoEverywhereOnceTheAwayMemberIsBack(t *testing.T) {
+func TestCollectorPurgesOnAllNodesOnceAMemberReturns(t *testing.T) {
 	inCluster(t, "abc", setup{tombstoneAge: time.Minute}, func(t *testing.T, cl cluster) {
 		cl.run(t)
 		remove := func(keys int) {
@@ -562,7 +562,7 @@ func purgingEarly(t *testing.T, test func(t *testing.T, c *collecting, isShort *
 	})
 }
 
-func TestAnEarlyPurgeWaitsForStabilityAndTheMinimumAge(t *testing.T) {
+func TestEarlyPurgeWaitsForStabilityAndTheMinimumAge(t *testing.T) {
 	purgingEarly(t, func(t *testing.T, c *collecting, isShort *atomic.Bool) {
 		isShort.Store(true)
 		c.pull("b")
@@ -593,7 +593,7 @@ func TestTombstonesArePurgedEarlyOnlyWhileMemoryIsShort(t *testing.T) {
 	})
 }
 
-func TestTheMinimumTombstoneAgeOutlastsCallsAndPromises(t *testing.T) {
+func TestMinimumTombstoneAgeOutlastsCallsAndPromises(t *testing.T) {
 	longestCall := kv.RequestTimeout + kv.DefaultStragglerTimeout + kv.TransferTime(64<<20)
 	if limit := max(2*longestCall, 2*kv.FenceTime); replication.MinTombstoneAge < limit {
 		t.Errorf("got %v, want at least %v", replication.MinTombstoneAge, limit)

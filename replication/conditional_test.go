@@ -41,7 +41,7 @@ func (cl cluster) putIfAt(t testing.TB, level replication.Level, id, value strin
 	return receipt.Version, !isRefused
 }
 
-func TestAConditionIsTrueWhenTheWriteTakesPlace(t *testing.T) {
+func TestConditionalWriteSucceedsOnlyIfItsConditionHolds(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		first, held := cl.putIf(t, "a", "1", absent)
 		if !held {
@@ -68,7 +68,7 @@ func TestAConditionIsTrueWhenTheWriteTakesPlace(t *testing.T) {
 }
 
 // This holds even if the coordinator has an older record.
-func TestAConditionGoesByWhatAMajorityHas(t *testing.T) {
+func TestConditionIsCheckedAgainstAMajority(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", record("k", "old", at(-9)))
 		cl.put(t, "bc", record("k", "new", at(-8)))
@@ -83,7 +83,7 @@ func TestAConditionGoesByWhatAMajorityHas(t *testing.T) {
 
 // A record that made a condition fail is kept even if only one node had it, because a client has
 // observed it.
-func TestWhatAConditionWasRefusedForStays(t *testing.T) {
+func TestFailedConditionCommitsTheObservedRecord(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", record("k", "old", at(-9)))
 		cl.put(t, "b", record("k", "new", at(-8)))
@@ -96,7 +96,7 @@ func TestWhatAConditionWasRefusedForStays(t *testing.T) {
 }
 
 // This holds even if a member with the record is busy with another conditional write.
-func TestWhatAMajorityHasKeepsItsVersionWhenAConditionIsRefused(t *testing.T) {
+func TestFailedConditionKeepsTheCommittedVersion(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "bc", record("k", "v", at(-9)))
 		other := replication.PromiseRequest{Key: "k", Version: at(-8)}
@@ -114,7 +114,7 @@ func TestWhatAMajorityHasKeepsItsVersionWhenAConditionIsRefused(t *testing.T) {
 }
 
 // No client gets an unknown outcome, even if a replica already has a newer record.
-func TestAllOfManyWritesReachEverybody(t *testing.T) {
+func TestConcurrentConditionalWritesSucceedAtLevelAll(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.spoil("abc", takes(time.Millisecond))
 		var clients sync.WaitGroup
@@ -131,7 +131,7 @@ func TestAllOfManyWritesReachEverybody(t *testing.T) {
 }
 
 // Exactly one concurrent create succeeds, and all other clients learn which.
-func TestOneOfManyFirstWritesPasses(t *testing.T) {
+func TestExactlyOneConcurrentCreateSucceeds(t *testing.T) {
 	for _, level := range []replication.Level{replication.LevelDefault, replication.LevelAll} {
 		t.Run(level.String(), func(t *testing.T) { oneOfManyFirstWritesPasses(t, level) })
 	}
@@ -163,7 +163,7 @@ func oneOfManyFirstWritesPasses(t *testing.T, level replication.Level) {
 	})
 }
 
-func TestACounterCountsEachIncrement(t *testing.T) {
+func TestCompareAndSwapLosesNoIncrement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const clients, increments = 6, 50
 		cl := newCluster(t, "abc", setup{skew: map[string]time.Duration{"b": 200 * time.Millisecond, "c": -200 * time.Millisecond}})
@@ -195,7 +195,7 @@ func TestACounterCountsEachIncrement(t *testing.T) {
 }
 
 // The conditional write that holds the promise has then seen all earlier writes.
-func TestAPlainWriteBelowAPromiseGoesAboveIt(t *testing.T) {
+func TestPlainWriteIsStampedAboveAPromise(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.promise(t, "abc")
 		receipt, err := cl["a"].Put(t.Context(), "k", []byte("v"), "", replication.LevelDefault)
@@ -211,7 +211,7 @@ func TestAPlainWriteBelowAPromiseGoesAboveIt(t *testing.T) {
 }
 
 // The write must be stamped above each promise that is made in the meantime.
-func TestAPromiseRefusesASecondRoundToo(t *testing.T) {
+func TestPlainWriteIsStampedAboveEachNewPromise(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, id := range []string{"b", "c"} {
 			store, rounds := cl[id].store, 0
@@ -232,7 +232,7 @@ func TestAPromiseRefusesASecondRoundToo(t *testing.T) {
 }
 
 // Members that have not promised may have accepted an older record.
-func TestPromisesMustBeAMajorityInTheEnd(t *testing.T) {
+func TestPromisesMustComeFromAMajorityOfTheFinalRoster(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.rosters("abc")
@@ -249,7 +249,7 @@ func TestPromisesMustBeAMajorityInTheEnd(t *testing.T) {
 }
 
 // Sending it again would undo another client's write.
-func TestAPlainWriteThatAMajorityTookIsNotSentAgain(t *testing.T) {
+func TestPlainWriteIsNotResentOnceAMajorityHasIt(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.promise(t, "c")
 		receipt, err := cl["a"].Put(t.Context(), "k", []byte("v"), "", replication.LevelDefault)
@@ -271,7 +271,7 @@ func fencedOff(t *testing.T) cluster {
 }
 
 // A record that only one node has is returned and kept.
-func TestAReadBringsARecordPastFences(t *testing.T) {
+func TestReadCommitsARecordAbovePromises(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := fencedOff(t)
 		got, receipt, err := cl["a"].Get(t.Context(), "k", replication.LevelAll)
@@ -283,7 +283,7 @@ func TestAReadBringsARecordPastFences(t *testing.T) {
 }
 
 // At any read level, the rewritten record requires a majority and is not an early write.
-func TestWhatAReadWritesAgainTakesAMajority(t *testing.T) {
+func TestReadNeedsAMajorityToRewriteARecord(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("k", "v", at(1)))
 		cl.promise(t, "bcde")
@@ -319,7 +319,7 @@ func TestCloseWaitsForAReadThatHasToAgree(t *testing.T) {
 }
 
 // A pulled record below a promise is committed through consensus instead of being applied directly.
-func TestWhatIsPulledGetsPastFences(t *testing.T) {
+func TestPullCommitsARecordAbovePromises(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := fencedOff(t)
 		cl["c"].store.Revert(record("k", "older", at(0)))
@@ -338,7 +338,7 @@ func TestWhatIsPulledGetsPastFences(t *testing.T) {
 
 // A committed record keeps its version despite promises, because its client may use that version in
 // a condition.
-func TestWhatAMajorityHasKeepsItsVersion(t *testing.T) {
+func TestPullKeepsACommittedVersionDespitePromises(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "ac", record("k", "v", at(1)))
 		cl.promise(t, "b")
@@ -431,7 +431,7 @@ func TestValuesBelowAHorizonExpireConcurrently(t *testing.T) {
 }
 
 // At level one, such a node acknowledges only records that its disk has stored.
-func TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays(t *testing.T) {
+func TestNodeWithLostPromisesAcknowledgesOnlyStoredWrites(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		cl.spoil("bc", refuses)
@@ -449,7 +449,7 @@ func TestWhoHasForgottenItsPromisesSaysWhatItsDiskSays(t *testing.T) {
 }
 
 // This holds even though the node has stored the record.
-func TestWhoHasForgottenItsPromisesCountsForNoMajority(t *testing.T) {
+func TestNodeWithLostPromisesDoesNotCountTowardAQuorum(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["b"].Replica.SyncState.Enter(cl["b"].members.View())
 		cl.spoil("c", refuses)
@@ -460,7 +460,7 @@ func TestWhoHasForgottenItsPromisesCountsForNoMajority(t *testing.T) {
 
 // A large write stays in flight for longer, so it can be older than a promise that a node has lost
 // even after smaller writes have finished.
-func TestALargeWriteIsOlderThanItSeems(t *testing.T) {
+func TestNodeWithLostPromisesRejectsLargeWritesForLonger(t *testing.T) {
 	inCluster(t, "abc", setup{blank: "c"}, func(t *testing.T, cl cluster) {
 		c := cl["c"]
 		if err := c.state.SaveState("life", []byte("1")); err != nil { // its data was given up
@@ -491,7 +491,7 @@ func TestALargeWriteIsOlderThanItSeems(t *testing.T) {
 }
 
 // The second delivery is rejected because of a newer record, but the first may have succeeded.
-func TestAConditionalWriteThatArrivedTwiceMayHaveBeenDone(t *testing.T) {
+func TestConditionalWriteDeliveredTwiceHasAnUnknownOutcome(t *testing.T) {
 	for name, promotes := range map[string]bool{"by the network": false, "at learners that were promoted": true} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -524,7 +524,7 @@ func TestAConditionalWriteThatArrivedTwiceMayHaveBeenDone(t *testing.T) {
 	}
 }
 
-func TestWhatIsRestoredGetsPastFences(t *testing.T) {
+func TestRestoreCommitsARecordAbovePromises(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.promise(t, "abc")
 		restore, err := cl["a"].Restore(t.Context(), replication.RestoreOptions{})
@@ -539,7 +539,7 @@ func TestWhatIsRestoredGetsPastFences(t *testing.T) {
 	})
 }
 
-func TestAConditionTakesAMajority(t *testing.T) {
+func TestConditionalWriteNeedsAMajority(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		_, err := cl["a"].PutIf(t.Context(), "k", nil, "", replication.LevelOne, absent)
 		if !errors.Is(err, replication.ErrBadLevel) {
@@ -555,7 +555,7 @@ func TestAConditionTakesAMajority(t *testing.T) {
 }
 
 // A node that has lost its promises waits for this long before it counts.
-func TestAConditionalWriteIsNotUnderWayForLong(t *testing.T) {
+func TestConditionalWriteStopsSendingAtItsTimeout(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].peers.lost = func(ctx context.Context, what, id string) error {
 			if what == "write" && id == "c" {
@@ -571,7 +571,7 @@ func TestAConditionalWriteIsNotUnderWayForLong(t *testing.T) {
 }
 
 // The write's own next round finds it, or its outcome is unknown.
-func TestAConditionalWriteThatFewTookIsFound(t *testing.T) {
+func TestConditionalWriteOnAMinorityIsFoundOrReportedAsUnknown(t *testing.T) {
 	for _, refusing := range []string{"bc", "abc"} {
 		t.Run(refusing, func(t *testing.T) { testFewTook(t, refusing) })
 	}
@@ -613,7 +613,7 @@ func testFewTook(t *testing.T, refusing string) {
 }
 
 // This applies if the coordinator has the early write.
-func TestAConditionalWriteOverAnEarlyOneTakesOneRound(t *testing.T) {
+func TestConditionalWriteOverAnEarlyWriteNeedsOneRound(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, id := range []string{"a", "b"} {
 			receipt := cl["a"].mustPut(t, "k", "early", replication.LevelOne)
@@ -636,7 +636,7 @@ func TestAConditionalWriteOverAnEarlyOneTakesOneRound(t *testing.T) {
 }
 
 // This holds even if the coordinator lacks the early write.
-func TestAConditionalWriteOverAnEarlyOneMakesNoConflict(t *testing.T) {
+func TestConditionalWriteOverAnEarlyWriteCausesNoConflict(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].peers.set("b", refuses)
 		cl["a"].mustPut(t, "k", "early", replication.LevelOne)
@@ -649,7 +649,7 @@ func TestAConditionalWriteOverAnEarlyOneMakesNoConflict(t *testing.T) {
 }
 
 // Its promises have expired by then, and the coordinators that waited for it have proceeded.
-func TestAConditionalWriteThatWasPausedWritesNothing(t *testing.T) {
+func TestConditionalWriteThatWasPausedWritesNothing(t *testing.T) {
 	for name, pause := range pauses {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

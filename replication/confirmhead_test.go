@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-func TestTheOnlyMemberConfirmsItsOwnHead(t *testing.T) {
+func TestOnlyMemberConfirmsItsOwnHead(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		head := record(replication.ZeroHeadKey, "head", at(1))
 		cl["a"].store.Apply([]replication.Record{head})
@@ -18,7 +18,7 @@ func TestTheOnlyMemberConfirmsItsOwnHead(t *testing.T) {
 	})
 }
 
-func TestAFetchedHeadDoesNotCountAsStored(t *testing.T) {
+func TestFetchedHeadDoesNotCountAsStored(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		older := record(replication.ZeroHeadKey, "older", at(1))
 		newer := record(replication.ZeroHeadKey, "newer", at(2))
@@ -38,7 +38,7 @@ func TestAFetchedHeadDoesNotCountAsStored(t *testing.T) {
 	})
 }
 
-func TestAHeadThatIsNotInMemoryIsFetchedByItsKey(t *testing.T) {
+func TestHeadThatIsNotInMemoryIsFetchedByItsKey(t *testing.T) {
 	uncached := func(id string, s replication.Store, _ *version.Clock) replication.Store {
 		if id == "a" {
 			return slowDisk{s}

@@ -25,7 +25,7 @@ func (cl cluster) write(t *testing.T, id, key, value string, level replication.L
 
 // One side of a partition deletes a key and the other writes it. The losing delete is kept on all
 // nodes, like a value.
-func TestADeleteThatLostIsKept(t *testing.T) {
+func TestConflictKeepsALosingDelete(t *testing.T) {
 	const deleted = ""
 	rows := []struct {
 		key            string
@@ -91,7 +91,7 @@ func TestADeleteThatLostIsKept(t *testing.T) {
 }
 
 // The other nodes see the delete before it reaches the node with the newer value.
-func TestADeleteIsKeptThatAllOthersHaveSeen(t *testing.T) {
+func TestConflictKeepsALosingDeleteThatAllPeersHaveSeen(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
 		time.Sleep(5 * time.Second)
@@ -139,7 +139,7 @@ func TestOrdinaryDeletesMakeNoConflict(t *testing.T) {
 }
 
 // An isolated node expires its value, as release 1.3.0 does, while the others write a newer one.
-func TestTheEndOfAValueIsNoDelete(t *testing.T) {
+func TestExpiryCausesNoConflict(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
 		if _, err := cl["a"].PutWithTTL(t.Context(), 10*time.Second, "session", []byte("token"), "", replication.LevelOne, nil); err != nil {
@@ -165,7 +165,7 @@ func TestTheEndOfAValueIsNoDelete(t *testing.T) {
 
 // Nodes collect a tombstone at different times. The first one to do so writes the key while the
 // others still have the tombstone.
-func TestACollectedDeleteLosesNothing(t *testing.T) {
+func TestCollectedDeleteLosesNothing(t *testing.T) {
 	for name, restarts := range map[string]bool{"by the same process": false, "by a new process": true} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			cl.run(t)
@@ -191,7 +191,7 @@ func TestACollectedDeleteLosesNothing(t *testing.T) {
 
 // When archived data is merged, its deletes are not kept, except those that may not have reached a
 // majority.
-func TestOldDeletesOfOtherDataAreNotKept(t *testing.T) {
+func TestMergeKeepsOnlyEarlyDeletesAsConflicts(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		time.Sleep(time.Minute)

@@ -9,7 +9,7 @@ import (
 
 // At any levels, each write of a single client follows its previous one, even if another node's
 // disk acknowledged that.
-func TestOneClientMakesNoConflict(t *testing.T) {
+func TestWritesOfOneClientCauseNoConflict(t *testing.T) {
 	for name, disk := range map[string]time.Duration{"quick disk": 0, "slow disk": 200 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) { testOneClient(t, disk) })
 	}

@@ -65,7 +65,7 @@ func putEarly(t *testing.T, n *node, value string, keys ...string) {
 }
 
 // The exception is a delete on a full disk, because it frees space.
-func TestNothingTakesThePlaceOfAValueThatCannotBeKept(t *testing.T) {
+func TestWriteFailsIfTheConflictingValueCannotBeKept(t *testing.T) {
 	busy := errors.New("too many open files")
 	for _, c := range []struct {
 		name, deleted      string // what a deletion leaves
@@ -95,7 +95,7 @@ func TestNothingTakesThePlaceOfAValueThatCannotBeKept(t *testing.T) {
 }
 
 // This happens when the same conflicting value arrives again from another node.
-func TestADamagedLoserIsKeptAnew(t *testing.T) {
+func TestCorruptConflictValueIsStoredAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := newCramped(t, "lone", "k")
 		a := cl["a"]
@@ -120,7 +120,7 @@ func TestADamagedLoserIsKeptAnew(t *testing.T) {
 }
 
 // The batches are bounded however many conflicts arrive together.
-func TestLargeLosersAreKeptInPortions(t *testing.T) {
+func TestLargeConflictValuesAreStoredInBatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		keys := strings.Split(strings.Repeat("k", 12), "")
 		for i := range keys {
@@ -147,7 +147,7 @@ func TestLargeLosersAreKeptInPortions(t *testing.T) {
 }
 
 // A key keeps at most MaxConflictsPerKey conflicting values.
-func TestAKeyKeepsItsNewestLosers(t *testing.T) {
+func TestConflictsPerKeyAreLimitedToTheNewest(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.syncer(t)
@@ -167,7 +167,7 @@ func TestAKeyKeepsItsNewestLosers(t *testing.T) {
 }
 
 // A value with a TTL of a minute must not be kept for a month because it lost a conflict.
-func TestALoserEndsWhenItsValueWouldHave(t *testing.T) {
+func TestConflictValueKeepsItsExpiryTime(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a, ends := cl["a"], time.Now().Add(time.Minute).UnixMilli()
 		session := record("session", "token", version.Version{
@@ -192,7 +192,7 @@ func TestALoserEndsWhenItsValueWouldHave(t *testing.T) {
 }
 
 // The node's machine boots with a wrong wall clock.
-func TestALoserOutlivesAWrongClock(t *testing.T) {
+func TestConflictValueSurvivesAWrongClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ahead := new(atomic.Int64)
 		cl := newCluster(t, "abc", setup{jumps: ahead})
@@ -213,7 +213,7 @@ func TestALoserOutlivesAWrongClock(t *testing.T) {
 
 // Otherwise one early write would make all later writes early, and all would be kept as conflicting
 // values until the next exchange.
-func TestAWriteAfterOneThatAMajorityHasIsNotEarly(t *testing.T) {
+func TestWriteAfterOneThatAMajorityHasIsNotEarly(t *testing.T) {
 	for _, retries := range []bool{false, true} { // others may have something newer instead of a retry
 		runInCluster(t, fmt.Sprint("after a retry: ", retries), "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -235,7 +235,7 @@ func TestAWriteAfterOneThatAMajorityHasIsNotEarly(t *testing.T) {
 }
 
 // The client did not intend to replace a write that arrived between the attempts.
-func TestARetryHasNotSeenWhatCameMeanwhile(t *testing.T) {
+func TestRetriedWriteConflictsWithAnInterveningWrite(t *testing.T) {
 	for name, write := range map[string]func(t *testing.T, n *node){
 		"through the same node": func(t *testing.T, n *node) { n.mustPut(t, "k", "meanwhile", replication.LevelOne) },
 		"through another node": func(_ *testing.T, n *node) {

@@ -48,7 +48,7 @@ func (cl cluster) losers(t testing.TB, id, key string) (values []string) {
 }
 
 // The conflicting value is kept whichever side wins, until a client resolves the conflict.
-func TestTheLoserOfASplitIsOnAllNodes(t *testing.T) {
+func TestConflictAfterAPartitionIsKeptOnAllNodes(t *testing.T) {
 	inCluster(t, "abc", setup{loserAge: 5 * time.Minute}, func(t *testing.T, cl cluster) {
 		cl.run(t)
 		long := strings.Repeat("long/", 40) + "key"
@@ -150,7 +150,7 @@ func TestValuesThatTheReleaseBeforeHeldBackAreReplicated(t *testing.T) {
 }
 
 // This applies when the conflicting values exceed their size limit.
-func TestTheLargestLosersGoFirst(t *testing.T) {
+func TestLargestConflictValuesAreDroppedFirst(t *testing.T) {
 	inCluster(t, "a", setup{loserBytes: 2500 + 4*4096}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.syncer(t)
@@ -178,7 +178,7 @@ func TestTheLargestLosersGoFirst(t *testing.T) {
 }
 
 // The internal key contains the original key, unless that is too long.
-func TestALoserHasANameOfItsOwn(t *testing.T) {
+func TestConflictKeyIsUniqueAndReversible(t *testing.T) {
 	keys := rapid.StringMatching(`(-/lost/|a/-/|x)?[a-z0-9.~:@_-]{1,8}(/-/[0-9a-f]{1,3}[.]0[.]1[.]1|/-){0,2}|(a/){60,120}b`).Filter(func(key string) bool {
 		return replication.ValidKey(key) == nil && !replication.IsInternalKey(key)
 	})
@@ -199,7 +199,7 @@ func TestALoserHasANameOfItsOwn(t *testing.T) {
 
 // A lock that is renewed continuously always has a promise, and a new member may have lost
 // promises.
-func TestPromisesHoldUpNoMerge(t *testing.T) {
+func TestMergeIsNotBlockedByPromises(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		old := at(1)
@@ -224,7 +224,7 @@ func TestPromisesHoldUpNoMerge(t *testing.T) {
 }
 
 // Until the conditional write arrives, the merged record could take its place.
-func TestAPromiseKeepsOutWhatIsMergedBeforeTheConditionalWrite(t *testing.T) {
+func TestMergeOfAMissingKeyIsRejectedBelowAPromise(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		cl.promise(t, "a")
 		if err := cl["a"].Replica.Merge([]replication.Record{record("k", "old", at(1))})[0].Err; !errors.Is(err, replication.ErrFenced) {

@@ -23,7 +23,7 @@ func writeValueBack(t *testing.T, n *node, value []byte) (key string, err error)
 	return r.Key, err
 }
 
-func TestALargeWriteSkipsOnlyACongestedMember(t *testing.T) {
+func TestLargeWriteSkipsOnlyACongestedMember(t *testing.T) {
 	const large = replication.LargeMessage
 	writes := map[string]func(*testing.T, *node, []byte) (string, error){
 		"commit": commitValue, "write-back": writeValueBack,
@@ -69,7 +69,7 @@ func TestALargeWriteSkipsOnlyACongestedMember(t *testing.T) {
 	}
 }
 
-func TestAnAwaitedMemberSlowsDownTheCommitsThatSkipIt(t *testing.T) {
+func TestAwaitedMemberSlowsDownTheCommitsThatSkipIt(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.SetAwaited([]string{"c"})

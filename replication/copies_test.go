@@ -33,7 +33,7 @@ func TestSeenByMajorityCountsOnlyLiveMembers(t *testing.T) {
 }
 
 // Each digit of a picture is how many of the same nine writes a node has. Node a has all of them.
-func TestUnderReplicatedCountsWhatADefaultWriteWouldReach(t *testing.T) {
+func TestUnderReplicatedCountsAgainstTheDefaultLevel(t *testing.T) {
 	for _, tc := range []struct {
 		have, full, down string
 		want             string

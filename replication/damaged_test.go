@@ -107,7 +107,7 @@ func TestRecordsOfUnknownKeysArePulled(t *testing.T) {
 }
 
 // The store would accept the older record from b, and a read of a and b would return it.
-func TestARecordOfAnUnknownKeyIsNotPulledFromANodeThatLags(t *testing.T) {
+func TestRecordOfAnUnknownKeyIsNotPulledFromANodeThatLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "abc", 5)
 		a := cl["a"]
@@ -126,7 +126,7 @@ func TestARecordOfAnUnknownKeyIsNotPulledFromANodeThatLags(t *testing.T) {
 }
 
 // A false positive would advise the operator to discard all data of the node.
-func TestANodeDoesNotDifferForWhatIsRepairedOrKnownDamage(t *testing.T) {
+func TestHasDivergedIgnoresRepairedAndKnownCorruption(t *testing.T) {
 	for name, happen := range map[string]func(t *testing.T, cl cluster){
 		"repaired, and no exchange with equal seen sets since": func(t *testing.T, cl cluster) {
 			for _, n := range cl {
@@ -184,7 +184,7 @@ func TestRevertedRecordsArePulled(t *testing.T) {
 	})
 }
 
-func TestWhatIsDamagedOnBothNodesIsPulledFromAThird(t *testing.T) {
+func TestRecordCorruptOnTwoNodesIsPulledFromAThird(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "abc", 50)
 		cl["a"].store.Damage("k1")
@@ -227,7 +227,7 @@ func TestDamageOnAllLiveNodesDelaysNoOtherPull(t *testing.T) {
 	})
 }
 
-func TestOnlyNodesThatHaveAllReplaceLostRecords(t *testing.T) {
+func TestCorruptRecordsArePulledOnlyFromSyncedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "ab", 5)
 		cl["a"].members.synced("b", false)
@@ -242,7 +242,7 @@ func TestOnlyNodesThatHaveAllReplaceLostRecords(t *testing.T) {
 }
 
 // Writes that arrive during a pull are not mistaken for records that are missing without a trace.
-func TestWritesOnTheirWayAreNotTakenForLost(t *testing.T) {
+func TestInFlightWritesAreNotCountedAsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, _ := twins(t, "ab", 5)
 		a := cl["a"]

@@ -7,7 +7,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-func TestADefaultLevelOfQuorumDoesNotWaitForADistantNode(t *testing.T) {
+func TestDefaultLevelOfQuorumDoesNotWaitForADistantNode(t *testing.T) {
 	const distance = 40 * time.Millisecond
 	for configured, want := range map[replication.Level]string{replication.LevelDefault: "3/3", replication.LevelQuorum: "2/3"} {
 		inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {

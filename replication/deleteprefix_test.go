@@ -17,7 +17,7 @@ import (
 )
 
 // Newer writes survive, whatever the clocks show and whichever node continues the deletion.
-func TestDeletePrefixDeletesWhatWasThereWhenItBegan(t *testing.T) {
+func TestDeletePrefixSparesLaterWrites(t *testing.T) {
 	inBubble := bubble(t, deletesWhatWasThere)
 	for seed := range seed.Series(30) {
 		if err := inBubble(seed); err != nil {
@@ -99,7 +99,7 @@ func deletesWhatWasThere(t *testing.T, seed uint64) error {
 }
 
 // The deletion covers writes that the coordinator has not pulled yet.
-func TestDeletePrefixDeletesWhatItsNodeHasYetToGet(t *testing.T) {
+func TestDeletePrefixCoversWritesThatItsNodeMissed(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		written(t, cl["b"], record("k", "v", at(1)))
 		time.AfterFunc(time.Second, func() { cl.sync(t, "b", "a") })
@@ -110,7 +110,7 @@ func TestDeletePrefixDeletesWhatItsNodeHasYetToGet(t *testing.T) {
 }
 
 // A call can stop at its limit, on a failure or on an unreadable marker.
-func TestDeletePrefixCountsAndEndsWhereItIsTold(t *testing.T) {
+func TestDeletePrefixStopsAtItsLimitAndOnErrors(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for i := range 250 {
 			cl.putFor(t, "a", fmt.Sprintf("k%03d", i), "v", time.Hour)
@@ -143,7 +143,7 @@ func TestDeletePrefixCountsAndEndsWhereItIsTold(t *testing.T) {
 
 // A failed delete can leave its tombstone on a minority. A later bulk delete must not skip that key,
 // because a read that misses the tombstone would still return the value.
-func TestABulkDeleteCompletesAFailedDelete(t *testing.T) {
+func TestBulkDeleteCompletesAFailedDelete(t *testing.T) {
 	for _, holders := range []string{"abc", "ac"} {
 		runInCluster(t, "a value on "+holders, "abc", setup{}, func(t *testing.T, cl cluster) {
 			cl.put(t, holders, record("k", "v", at(1)))

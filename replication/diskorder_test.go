@@ -76,7 +76,7 @@ func pulledKeys(t *testing.T, source *replication.Replica, pull replication.Pull
 	return strings.Split(strings.Join(all, ","), ",")
 }
 
-func TestAFullCopyIsServedInDiskOrder(t *testing.T) {
+func TestFullCopyIsServedInDiskOrder(t *testing.T) {
 	for _, sortTime := range []time.Duration{0, 15 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			store := newReversedStore(sortTime)
@@ -100,7 +100,7 @@ func TestAFullCopyIsServedInDiskOrder(t *testing.T) {
 	}
 }
 
-func TestASlowSourceSendsShortPages(t *testing.T) {
+func TestSlowSourceSendsShortPages(t *testing.T) {
 	for _, sortTime := range []time.Duration{0, 24 * time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			store := newReversedStore(sortTime)
@@ -116,7 +116,7 @@ func TestASlowSourceSendsShortPages(t *testing.T) {
 	}
 }
 
-func TestABackupIsCompleteWhateverHappensToStaging(t *testing.T) {
+func TestBackupIsCompleteDespiteStagingFailures(t *testing.T) {
 	for _, event := range []string{"none", "overwrite", "late write", "slow", "no space", "no memory", "lost", "corrupt"} {
 		t.Run(event, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { backUpWithStaging(t, event) })
@@ -125,7 +125,7 @@ func TestABackupIsCompleteWhateverHappensToStaging(t *testing.T) {
 }
 
 // The keys fit into the memory limit, but the read-ahead for their values would not.
-func TestABackupDoesNotStageMoreThanThePageCacheCanServe(t *testing.T) {
+func TestBackupDoesNotStageMoreThanThePageCacheCanServe(t *testing.T) {
 	const valueSize = 4 << 10
 	for limit, wantStaged := range map[int64]bool{orderedKeys * valueSize / 8: true, orderedKeys * valueSize / 32: false} {
 		synctest.Test(t, func(t *testing.T) {

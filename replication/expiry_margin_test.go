@@ -52,7 +52,7 @@ func (cl cluster) measureClocks(t *testing.T) {
 
 // A request sees a value until its expiry time and never afterwards. A request that arrives right
 // after the expiry time waits for the margin.
-func TestARequestAfterTheExpiryTimeWaitsForTheMargin(t *testing.T) {
+func TestRequestAfterTheExpiryTimeWaitsForTheMargin(t *testing.T) {
 	const ms = time.Millisecond
 	for name, row := range map[string]struct {
 		ids         string
@@ -102,7 +102,7 @@ func TestARequestAfterTheExpiryTimeWaitsForTheMargin(t *testing.T) {
 }
 
 // With random skews, latencies and a partitioned node, the measured margin keeps both guarantees.
-func TestTheMeasuredMarginExpiresNothingEarlyAndRevivesNothing(t *testing.T) {
+func TestMeasuredMarginExpiresNothingEarlyAndRevivesNothing(t *testing.T) {
 	for seed := range seed.Series(30) {
 		dice := rand.New(rand.NewPCG(seed, 1))
 		upTo := func(most time.Duration) time.Duration { return time.Duration(dice.Int64N(int64(most))) }
@@ -150,7 +150,7 @@ func TestTheMeasuredMarginExpiresNothingEarlyAndRevivesNothing(t *testing.T) {
 }
 
 // A value keeps its TTL although the node that wrote it, with a clock that was behind, is gone.
-func TestAValueFromASlowClockDoesNotExpireEarlyWithoutItsWriter(t *testing.T) {
+func TestValueFromASlowClockDoesNotExpireEarlyWithoutItsWriter(t *testing.T) {
 	inCluster(t, "abc", setup{skew: map[string]time.Duration{"c": -100 * time.Millisecond}}, func(t *testing.T, cl cluster) {
 		cl.measureClocks(t)
 		earliest := time.Now().Add(20*time.Second - 4*time.Millisecond) // less 200 ppm
@@ -165,7 +165,7 @@ func TestAValueFromASlowClockDoesNotExpireEarlyWithoutItsWriter(t *testing.T) {
 
 // The majority does not wait for a node that it cannot measure. That node has to stop serving the
 // value from its own store in time, even if its clock is behind.
-func TestAPartitionedNodeAllowsForClocksThatAreAhead(t *testing.T) {
+func TestPartitionedNodeAllowsForClocksThatAreAhead(t *testing.T) {
 	inCluster(t, "abc", setup{skew: map[string]time.Duration{"c": -100 * time.Millisecond}}, func(t *testing.T, cl cluster) {
 		cl.measureClocks(t)
 		ends := time.UnixMilli(cl.putFor(t, "a", "k", "v", 7*time.Minute).ExpiresAt) // until the floor has caught up
@@ -189,7 +189,7 @@ func TestAPartitionedNodeAllowsForClocksThatAreAhead(t *testing.T) {
 
 // NTP steps clocks by less than half a second, which the cluster time follows. That must not shorten
 // the TTL of values written before, during or after the step.
-func TestASmallClockStepExpiresNothingEarly(t *testing.T) {
+func TestSmallClockStepExpiresNothingEarly(t *testing.T) {
 	for _, clusterIDs := range [][2]string{{"a", "a"}, {"ab", "a"}, {"abc", "a"}, {"abc", "ab"}, {"abc", "abc"}} {
 		for _, step := range []time.Duration{400 * time.Millisecond, -400 * time.Millisecond} {
 			ids, jumping, jumps := clusterIDs[0], clusterIDs[1], new(atomic.Int64)
@@ -224,7 +224,7 @@ func TestASmallClockStepExpiresNothingEarly(t *testing.T) {
 
 // A renewal that was decided before the expiry time may reach the replicas between a read's lookup
 // and its tombstone. The key then never ceased to exist.
-func TestAReadDoesNotReportARenewedValueGone(t *testing.T) {
+func TestReadDoesNotReportARenewedValueGone(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		first := cl.putFor(t, "a", "k", "v", time.Second)
 		time.Sleep(1600 * time.Millisecond)
@@ -244,7 +244,7 @@ func TestAReadDoesNotReportARenewedValueGone(t *testing.T) {
 
 // A key that is constantly rewritten with a TTL shorter than the margin is inside the margin all
 // the time. Requests still wait for about one margin only.
-func TestAKeyThatKeepsExpiringStarvesNoRequest(t *testing.T) {
+func TestKeyThatKeepsExpiringStarvesNoRequest(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		ctx, stop := context.WithCancel(t.Context())
 		var writer sync.WaitGroup
@@ -265,7 +265,7 @@ func TestAKeyThatKeepsExpiringStarvesNoRequest(t *testing.T) {
 	})
 }
 
-func TestARequestThatWaitsForTheMarginCanBeCanceled(t *testing.T) {
+func TestRequestThatWaitsForTheMarginCanBeCanceled(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.putFor(t, "a", "k", "v", time.Second)
 		time.Sleep(time.Second)

@@ -9,7 +9,7 @@ import (
 )
 
 // Consensus would need the vote of the member that is catching up, and the promise for a head never expires.
-func TestAPromiseDoesNotStallTheSecondOfTwoMembers(t *testing.T) {
+func TestPromiseDoesNotStallTheSecondOfTwoMembers(t *testing.T) {
 	inCluster(t, "ab", setup{blank: "b"}, func(t *testing.T, cl cluster) {
 		at := func(wall int64) version.Version {
 			return version.Version{Wall: wall, Origin: 9, Counter: 1}

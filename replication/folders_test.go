@@ -80,7 +80,7 @@ func TestListFoldersFindsEachFolderOnce(t *testing.T) {
 
 // A page may end at a deleted key. If that key has the name of a folder, the next page must not take the
 // folder for listed.
-func TestADeletedKeyHidesNoFolderOfTheSameName(t *testing.T) {
+func TestDeletedKeyHidesNoFolderOfTheSameName(t *testing.T) {
 	const scanned = 2 + 15*128 // deleted keys after which a list with limit 1 ends
 	for name, c := range map[string]struct {
 		deleted   int
@@ -119,7 +119,7 @@ func TestADeletedKeyHidesNoFolderOfTheSameName(t *testing.T) {
 }
 
 // The number of requests does not depend on the number of keys in a folder.
-func TestListFoldersCostsNothingForWhatIsBelow(t *testing.T) {
+func TestListFoldersCostIsIndependentOfFolderSize(t *testing.T) {
 	asked := make(map[int]int)
 	for _, below := range []int{500, 1500} {
 		inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {

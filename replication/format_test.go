@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-func TestARestoreKeepsEnds(t *testing.T) {
+func TestRestoreKeepsExpiryTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		later := time.Now().Add(time.Hour).UnixMilli()
 		ends, ended, lasts := record("ends", "v", at(1)), record("ended", "v", at(2)), record("lasts", "v", at(3))

@@ -32,7 +32,7 @@ var twoOfThree = map[string]map[string]error{
 	"one of each": {"b": replication.ErrDiskFull, "c": replication.ErrReadOnly},
 }
 
-func TestAWriteThatTooFewDisksTakeIsWrittenNowhere(t *testing.T) {
+func TestWriteStoresNothingIfTooFewDisksAreWritable(t *testing.T) {
 	for name, disks := range twoOfThree {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			cl.put(t, "abc", record("foo", "old", at(-9)))
@@ -64,7 +64,7 @@ func TestAWriteThatTooFewDisksTakeIsWrittenNowhere(t *testing.T) {
 	}
 }
 
-func TestDeletesAreGivenToFullDisksAndNotToFailedOnes(t *testing.T) {
+func TestDeletesAreSentToFullDisksButNotToFailedOnes(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", record("foo", "old", at(-9)))
 		for _, n := range cl {
@@ -85,7 +85,7 @@ func TestDeletesAreGivenToFullDisksAndNotToFailedOnes(t *testing.T) {
 }
 
 // The first writes discover the failing disks only after another replica has stored them.
-func TestAWriteThatDisksRefusedLeavesTheOldValueReadable(t *testing.T) {
+func TestWriteThatDisksRefusedLeavesTheOldValueReadable(t *testing.T) {
 	for name, disks := range twoOfThree {
 		for _, old := range []string{"old", "nothing"} {
 			runInCluster(t, fmt.Sprint(name, ", over ", old), "abc", setup{}, func(t *testing.T, cl cluster) {
@@ -120,7 +120,7 @@ func TestAWriteThatDisksRefusedLeavesTheOldValueReadable(t *testing.T) {
 	}
 }
 
-func TestAReadDoesNotWaitForADiskThatHangs(t *testing.T) {
+func TestReadDoesNotWaitForADiskThatHangs(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", record("foo", "old", at(-9)))
 		cl.put(t, "ac", record("foo", "new", at(-8)))
@@ -132,7 +132,7 @@ func TestAReadDoesNotWaitForADiskThatHangs(t *testing.T) {
 	})
 }
 
-func TestWhoCannotKnowWhatPassedDoesNotStepBack(t *testing.T) {
+func TestReadFailsInsteadOfReturningTheStaleValueOfAFullDisk(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", record("foo", "old", at(-9)))
 		cl.put(t, "ac", record("foo", "new", at(-8)))
@@ -211,7 +211,7 @@ func TestFullDisksAcceptUpdatesThatAddNoData(t *testing.T) {
 	})
 }
 
-func TestAFullNodeDeletesKeysThatItLacks(t *testing.T) {
+func TestFullNodeDeletesKeysThatItLacks(t *testing.T) {
 	withFillableDisks(t, setup{}, func(t *testing.T, cl cluster, fill func()) {
 		cl.put(t, "abc", record("k1", "v", at(-9)))
 		cl.put(t, "bc", record("k2", "v", at(-8)))
@@ -227,7 +227,7 @@ func TestAFullNodeDeletesKeysThatItLacks(t *testing.T) {
 }
 
 // A node that missed the deletes would otherwise stay full permanently.
-func TestAFullNodePullsTombstonesThatFollowValues(t *testing.T) {
+func TestFullNodePullsTombstonesThatFollowValues(t *testing.T) {
 	withFillableDisks(t, setup{pageBytes: 1 << 20, pageRecords: 1}, func(t *testing.T, cl cluster, fill func()) {
 		cl.put(t, "abc", record("z", "large", at(-9)))
 		cl.put(t, "bc", record("a", "does not fit", at(-8)))

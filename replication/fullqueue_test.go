@@ -48,7 +48,7 @@ func (n *node) fillQueue(ids string, d time.Duration) {
 	})
 }
 
-func TestAWriteWaitsForTheFullQueueOfAPeerThatItNeeds(t *testing.T) {
+func TestWriteWaitsForTheFullQueueOfAPeerThatItNeeds(t *testing.T) {
 	for kind, write := range queuedWrites {
 		for name, row := range map[string]struct {
 			down        string
@@ -79,7 +79,7 @@ func TestAWriteWaitsForTheFullQueueOfAPeerThatItNeeds(t *testing.T) {
 	}
 }
 
-func TestAWriteWaitsForTheFullQueueOfTheLocalStore(t *testing.T) {
+func TestWriteWaitsForTheFullQueueOfTheLocalStore(t *testing.T) {
 	for kind, write := range queuedWrites {
 		runInCluster(t, kind, "abc", setup{ownBytes: 1 << 20}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -98,7 +98,7 @@ func TestAWriteWaitsForTheFullQueueOfTheLocalStore(t *testing.T) {
 	}
 }
 
-func TestAWriteStopsWaitingForTheQueueOfAFailedPeer(t *testing.T) {
+func TestWriteStopsWaitingForTheQueueOfAFailedPeer(t *testing.T) {
 	for kind, write := range queuedWrites {
 		runInCluster(t, kind, "abc", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -113,7 +113,7 @@ func TestAWriteStopsWaitingForTheQueueOfAFailedPeer(t *testing.T) {
 	}
 }
 
-func TestAWriteBackIsNotQueuedAfterItsDeadline(t *testing.T) {
+func TestWriteBackIsNotQueuedAfterItsDeadline(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.live("c", false)

@@ -24,7 +24,7 @@ func (n *node) leaseHeadToRival(t *testing.T) {
 	}
 }
 
-func TestASlowArbiterIsAwaitedIfTheMajorityNeedsIt(t *testing.T) {
+func TestSlowArbiterIsAwaitedIfTheMajorityNeedsIt(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		arbiter, proposer, third := headRoles(cl)
 		proposer.peers.set(arbiter.id, takes(300*time.Millisecond))
@@ -63,7 +63,7 @@ func TestProposersDoNotQueueAtAMemberThatBlocksPurging(t *testing.T) {
 	}
 }
 
-func TestAProposerReturnsToASkippedArbiterIfAnotherMemberFails(t *testing.T) {
+func TestProposerReturnsToASkippedArbiterIfAnotherMemberFails(t *testing.T) {
 	var latency atomic.Int64
 	latency.Store(int64(2 * soon)) // the proposer's own rejection follows the refused connection
 	inCluster(t, "abc", withSyncLatency(&latency), func(t *testing.T, cl cluster) {
@@ -86,7 +86,7 @@ func TestAProposerReturnsToASkippedArbiterIfAnotherMemberFails(t *testing.T) {
 	})
 }
 
-func TestAnOvertakenPingNeitherMarksAMemberSilentNorDelaysTheNextPing(t *testing.T) {
+func TestOvertakenPingNeitherMarksAMemberSilentNorDelaysTheNextPing(t *testing.T) {
 	const afterGrace = 200 * time.Millisecond
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
@@ -109,7 +109,7 @@ func TestAnOvertakenPingNeitherMarksAMemberSilentNorDelaysTheNextPing(t *testing
 	})
 }
 
-func TestAnArbiterGetsTheFullTimeoutOnceTheMajorityNeedsIt(t *testing.T) {
+func TestArbiterGetsTheFullTimeoutOnceTheMajorityNeedsIt(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		arbiter, proposer, third := headRoles(cl)
 		proposer.peers.set(arbiter.id, takes(300*time.Millisecond))
@@ -126,7 +126,7 @@ func TestAnArbiterGetsTheFullTimeoutOnceTheMajorityNeedsIt(t *testing.T) {
 	})
 }
 
-func TestALaterHeadDoesNotCountAsAThirdCopy(t *testing.T) {
+func TestLaterHeadDoesNotCountAsAThirdCopy(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.write = func(id string, records []replication.Record) []replication.Outcome {

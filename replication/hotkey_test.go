@@ -59,7 +59,7 @@ func TestBlockedReadsRewriteAKeyOnce(t *testing.T) {
 	}
 }
 
-func TestAReadOfAllMembersRepairsAMemberThatHasMadeAPromise(t *testing.T) {
+func TestReadOfAllMembersRepairsAMemberThatHasMadeAPromise(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "ab", record("k", "new", at(-1)))
 		cl.promise(t, "c")
@@ -69,7 +69,7 @@ func TestAReadOfAllMembersRepairsAMemberThatHasMadeAPromise(t *testing.T) {
 }
 
 // The second read is blocked while the proposal of the first awaits its last replies.
-func TestABlockedReadSeesAWriteThatCompletedBeforeItStarted(t *testing.T) {
+func TestBlockedReadSeesAWriteThatCompletedBeforeItStarted(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		cl.put(t, "ab", record("k", "old", at(-1)))
@@ -104,7 +104,7 @@ func TestABlockedReadSeesAWriteThatCompletedBeforeItStarted(t *testing.T) {
 	})
 }
 
-func TestAKeySettlesUnderBusyReaders(t *testing.T) {
+func TestKeySettlesUnderBusyReaders(t *testing.T) {
 	jittery := func(ctx context.Context) error { return takes(5*soon + rand.N(5*soon))(ctx) }
 	for _, level := range readLevels {
 		runInCluster(t, level.String(), "abc", setup{}, func(t *testing.T, cl cluster) {

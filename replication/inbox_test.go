@@ -9,7 +9,7 @@ import (
 
 // Replies that decide nothing are queued without waking the request. A reply that lowers the
 // required count must wake it.
-func TestAWriteEndsOnceFewerReplicasAreEnough(t *testing.T) {
+func TestWriteReturnsWhenTheRequiredCountDrops(t *testing.T) {
 	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		cl.spoil("b", takes(100*time.Millisecond))
 		cl.spoil("c", takes(500*time.Millisecond))

@@ -10,7 +10,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-func TestInspectTellsWhatEveryMemberHolds(t *testing.T) {
+func TestInspectReportsTheCopyOfEveryMember(t *testing.T) {
 	inCluster(t, "abcdefg", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.rosters("abcdef") // g is a learner, and asked too
@@ -52,7 +52,7 @@ func TestInspectTellsWhatEveryMemberHolds(t *testing.T) {
 	})
 }
 
-func TestInspectSaysWhyTheWinnerWins(t *testing.T) {
+func TestInspectExplainsTheWinningVersion(t *testing.T) {
 	later := func(v version.Version, wall int64, origin, counter uint64) version.Version {
 		v.Wall += wall
 		v.Origin += origin

@@ -30,7 +30,7 @@ func checkKey(t rapid.TB, key string) {
 	}
 }
 
-func TestEveryTextHasOneSpelling(t *testing.T) {
+func TestKeysHaveOneCanonicalEncoding(t *testing.T) {
 	for b := range 256 {
 		checkKey(t, spelled("a"+string([]byte{byte(b)})+"b"))
 		checkKey(t, "a"+string([]byte{byte(b)})+"b")
@@ -48,7 +48,7 @@ func FuzzValidKey(f *testing.F) {
 }
 
 // Every prefix of a valid key is a valid prefix, unless it ends within an escape sequence.
-func TestWhatBeginsAKeyIsAPrefix(t *testing.T) {
+func TestSpanAcceptsEveryPrefixOfAValidKey(t *testing.T) {
 	for _, key := range []string{"user/ann@example.com", "a.b/..c/.d", "-/lost/cart", "--a", strings.Repeat("a/", 127) + "b"} {
 		for i := range len(key) + 1 {
 			if err := (replication.Span{Prefix: key[:i], After: key[:i], Limit: 1}).Valid(); err != nil {
@@ -65,7 +65,7 @@ func TestWhatBeginsAKeyIsAPrefix(t *testing.T) {
 
 // Internal keys are replicated but never delivered, whether a watch shares steps with others,
 // resumes from a marker or starts with a reset.
-func TestTheStoresOwnKeysAreEverywhereAndToldToNobody(t *testing.T) {
+func TestInternalKeysAreReplicatedButHidden(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		defer cl.close()
 		a, b := cl["a"], cl["b"]

@@ -38,7 +38,7 @@ func (n *node) reportProgress(from string, d time.Duration) {
 	}
 }
 
-func TestTheQueueOfALaggingMemberIsBounded(t *testing.T) {
+func TestQueueOfALaggingMemberIsBounded(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("b", takes(10*time.Millisecond))
@@ -63,7 +63,7 @@ func TestTheQueueOfALaggingMemberIsBounded(t *testing.T) {
 	})
 }
 
-func TestACommitReachesABackloggedMemberOnceTheMajorityNeedsIt(t *testing.T) {
+func TestCommitReachesABackloggedMemberOnceTheMajorityNeedsIt(t *testing.T) {
 	for name, fault := range map[string]link{"crash": refuses, "freeze": freezes} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -78,7 +78,7 @@ func TestACommitReachesABackloggedMemberOnceTheMajorityNeedsIt(t *testing.T) {
 	}
 }
 
-func TestAnOldStallDoesNotShortenTheGracePeriod(t *testing.T) {
+func TestOldStallDoesNotShortenTheGracePeriod(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.lost = func(ctx context.Context, call, id string) error {
@@ -96,7 +96,7 @@ func TestAnOldStallDoesNotShortenTheGracePeriod(t *testing.T) {
 	})
 }
 
-func TestAMemberIsFoundLaggingWithoutRequests(t *testing.T) {
+func TestMemberIsFoundLaggingWithoutRequests(t *testing.T) {
 	for slow, want := range map[string]bool{"": false, "c": true, "bc": false} {
 		inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 			cl.run(t)
@@ -154,7 +154,7 @@ func TestCommitsAwaitALaggingMemberThatCannotPurgeItsOwnTombstones(t *testing.T)
 	})
 }
 
-func TestALeaseLastsWhileALargeMessageIsArriving(t *testing.T) {
+func TestLeaseLastsWhileALargeMessageIsArriving(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].reportProgress("b", 4*time.Second)
 		if got := measureLease(t, cl["a"].Replica); got != 2*time.Second {
@@ -163,7 +163,7 @@ func TestALeaseLastsWhileALargeMessageIsArriving(t *testing.T) {
 	})
 }
 
-func TestALargeMessageOfAnotherNodeExtendsNoLease(t *testing.T) {
+func TestLargeMessageOfAnotherNodeExtendsNoLease(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].Replica.Transfers.NoteRequest(7)
 		if got := measureLease(t, cl["a"].Replica); got > 300*time.Millisecond {
@@ -172,7 +172,7 @@ func TestALargeMessageOfAnotherNodeExtendsNoLease(t *testing.T) {
 	})
 }
 
-func TestAReadDoesNotFetchALargeHeadThatIsArriving(t *testing.T) {
+func TestReadDoesNotFetchALargeHeadThatIsArriving(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		head := record(headKey, string(make([]byte, replication.LargeMessage)), at(-1))
 		cl.put(t, "bc", head)
@@ -185,7 +185,7 @@ func TestAReadDoesNotFetchALargeHeadThatIsArriving(t *testing.T) {
 	})
 }
 
-func TestAPageTimesOutOnlyWithoutProgress(t *testing.T) {
+func TestPageTimesOutOnlyWithoutProgress(t *testing.T) {
 	for progress, want := range map[time.Duration]string{40 * time.Second: "v", 5 * time.Second: "nothing"} {
 		inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]

@@ -25,7 +25,7 @@ func settledFifty(t *testing.T) cluster {
 	return cl
 }
 
-func TestOneOfManyThatMissesAWriteHasItSoon(t *testing.T) {
+func TestLargeClusterRepairsAMissedWriteQuickly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := settledFifty(t)
 		cl["A"].peers.set("M", refuses)
@@ -42,7 +42,7 @@ func TestOneOfManyThatMissesAWriteHasItSoon(t *testing.T) {
 }
 
 // A write that only one node has spreads to two peers, which pass it on.
-func TestAWriteThatOneOfManyHasSpreads(t *testing.T) {
+func TestLargeClusterSpreadsAWriteFromOneNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := settledFifty(t)
 		cl.put(t, "A", record("foo", "bar", at(-9)))
@@ -52,7 +52,7 @@ func TestAWriteThatOneOfManyHasSpreads(t *testing.T) {
 }
 
 // A leaving node contacts all peers without waiting for their regular exchanges.
-func TestAllOfManyAreAskedWhetherTheyHaveEverything(t *testing.T) {
+func TestAwaitHandoffContactsAllPeersOfALargeCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := settledFifty(t)
 		cl["A"].put(t, 1, "k", "v")
@@ -65,7 +65,7 @@ func TestAllOfManyAreAskedWhetherTheyHaveEverything(t *testing.T) {
 
 // All nodes contact a new member at the same moment, and without randomness would all contact it
 // again at the same later moment.
-func TestThatAllHaveJustAskedAPeerHidesNoDeath(t *testing.T) {
+func TestLargeClusterDetectsAFailureAfterSimultaneousExchanges(t *testing.T) {
 	inCluster(t, fifty, setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
 		time.Sleep(10 * time.Second)

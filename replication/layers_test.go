@@ -15,7 +15,7 @@ import (
 var layers = []string{"wait", "kv", "quorum", "replica", "request", "coordinator", "repair"}
 
 // Only the imports of non-test files are checked.
-func TestLayersImportOnlyWhatIsBelow(t *testing.T) {
+func TestLayersImportOnlyLowerLayers(t *testing.T) {
 	const module = "github.com/protocol7/snakes/"
 	below := []string{module + "replication/version", module + "replication/seen"}
 	for _, layer := range layers {

@@ -89,7 +89,7 @@ func TestListContinuesIfOnlyThePeersHaveMore(t *testing.T) {
 }
 
 // What a replica stores after it has hashed its page may be on no member, so it must not stand in for their replies.
-func TestAMatchStandsForThePageThatWasHashed(t *testing.T) {
+func TestListHashMatchAppliesToThePageThatWasHashed(t *testing.T) {
 	withReplicas(t, "abcx", "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abcx", record("k", "v", at(1)))
 		matches := 0
@@ -105,7 +105,7 @@ func TestAMatchStandsForThePageThatWasHashed(t *testing.T) {
 	})
 }
 
-func TestAHashedPageGivesAReplicaNoVote(t *testing.T) {
+func TestHashedPageGivesAReplicaNoVote(t *testing.T) {
 	withReplicas(t, "abcx", "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abcx", record("k", "v", at(1)))
 		cl.put(t, "x", record("stray", "v", at(2)))

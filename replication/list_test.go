@@ -49,7 +49,7 @@ func listed(t rapid.TB, n *node, span replication.Span, level replication.Level)
 
 // Each replica has a random subset of the keys, with random versions and tombstones. The listing
 // must equal the merge of all replicas, wherever the pages end.
-func TestListIsTheNewestOfAllReplicas(t *testing.T) {
+func TestListMergesTheNewestVersionsOfAllCopies(t *testing.T) {
 	inBubble := bubble(t, func(t *testing.T, in *rapid.T) string {
 		cl := newCluster(t, "abc", setup{})
 		defer cl.close()
@@ -90,7 +90,7 @@ func TestListIsTheNewestOfAllReplicas(t *testing.T) {
 	})
 }
 
-func TestListAsksAnotherReplicaForOneThatFails(t *testing.T) {
+func TestListFailsOverToAnotherPeer(t *testing.T) {
 	for name, spoil := range map[string]func(cl cluster){
 		"refuses":                 func(cl cluster) { cl.spoil("b", refuses) },
 		"is not synced":           func(cl cluster) { cl.blank("b") },
@@ -124,7 +124,7 @@ func TestListAsksAnotherReplicaForOneThatFails(t *testing.T) {
 }
 
 // Only the local node is known to have the writes that the client must observe.
-func TestListHereFailsWithoutItsOwnNode(t *testing.T) {
+func TestListWithLocalFailsWithoutTheLocalStore(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].store.Damage("unknown")
 		_, _, err := cl["a"].ListWithLocal(t.Context(), replication.Span{Limit: 1}, replication.LevelQuorum)
@@ -134,7 +134,7 @@ func TestListHereFailsWithoutItsOwnNode(t *testing.T) {
 	})
 }
 
-func TestListGoesOnWhenAReplicaFailsBetweenTwoStretches(t *testing.T) {
+func TestListContinuesIfAPeerFailsMidway(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		var batch []replication.Record
 		for i := range 1000 {
@@ -184,7 +184,7 @@ func TestListOfDeletedKeysIsBounded(t *testing.T) {
 	})
 }
 
-func TestListOfOneAsksTheOwnStoreAlone(t *testing.T) {
+func TestListAtLevelOneUsesOnlyTheLocalStore(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("mine", "v", at(-9)))
 		cl.put(t, "b", record("theirs", "v", at(-9)))
@@ -208,7 +208,7 @@ func TestDamagedRecordsAreListed(t *testing.T) {
 	})
 }
 
-func TestBadSpansAreRefused(t *testing.T) {
+func TestListAndRangeRejectInvalidSpans(t *testing.T) {
 	cl := newCluster(t, "a", setup{})
 	for _, span := range []replication.Span{
 		{Limit: 0},

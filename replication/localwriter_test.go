@@ -18,7 +18,7 @@ import (
 
 // Otherwise a hanging disk would keep in memory every write that the peers have already
 // acknowledged.
-func TestWhatWaitsForTheOwnDiskIsBounded(t *testing.T) {
+func TestLocalWriteQueueIsBounded(t *testing.T) {
 	inCluster(t, "abc", setup{ownBytes: 10 << 20}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		hang := make(chan struct{})
@@ -55,7 +55,7 @@ func TestOneHugeWriteAndSmallOnesDoNotRejectEachOther(t *testing.T) {
 	})
 }
 
-func TestAWriteThatNoDiskWasGivenHasWrittenNothing(t *testing.T) {
+func TestWriteRejectedByAFullLocalQueueWroteNothing(t *testing.T) {
 	inCluster(t, "a", setup{ownBytes: 2 << 20}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.store.BeforeApply = func([]replication.Record) { time.Sleep(time.Hour) }
@@ -68,7 +68,7 @@ func TestAWriteThatNoDiskWasGivenHasWrittenNothing(t *testing.T) {
 
 // While all disks are overloaded, slow writes are not a peer's fault. Otherwise all nodes would
 // report each other as failed.
-func TestNobodyIsAccusedWhileTheOwnDiskIsAsSlow(t *testing.T) {
+func TestSlowPeersAreNotReportedWhileTheLocalDiskIsAsSlow(t *testing.T) {
 	for name, tc := range map[string]struct {
 		own    time.Duration
 		blamed bool
@@ -88,7 +88,7 @@ func TestNobodyIsAccusedWhileTheOwnDiskIsAsSlow(t *testing.T) {
 }
 
 // Transferring a value of 64 MiB takes longer than the usual timeouts.
-func TestLargeValuesHaveMoreTime(t *testing.T) {
+func TestLargeValuesGetLongerTimeouts(t *testing.T) {
 	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.store.BeforeApply = func([]replication.Record) { time.Sleep(6 * time.Second) }
@@ -108,7 +108,7 @@ func TestLargeValuesHaveMoreTime(t *testing.T) {
 }
 
 // One sync for all of them costs hardly more than for one.
-func TestWritesThatComeWhileTheOwnDiskIsBusyShareTheNextTurn(t *testing.T) {
+func TestLocalWritesAreBatchedWhileTheDiskIsBusy(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		var turns []int
@@ -138,7 +138,7 @@ func TestWritesThatComeWhileTheOwnDiskIsBusyShareTheNextTurn(t *testing.T) {
 }
 
 // A batch may wait for a key that another node writes.
-func TestAWriteThatTakesLongHoldsBackNoOthers(t *testing.T) {
+func TestSlowWriteDoesNotDelayOtherWrites(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.store.BeforeApply = func(records []replication.Record) {
@@ -182,7 +182,7 @@ func (p picky) Apply(records []replication.Record) []replication.Outcome {
 	return outcomes
 }
 
-func TestAWriteThatTheOwnDiskRefusesFailsAlone(t *testing.T) {
+func TestLocalDiskErrorFailsOnlyOneWriteOfABatch(t *testing.T) {
 	inCluster(t, "a", setup{store: func(_ string, s replication.Store, _ *version.Clock) replication.Store { return picky{s, "2"} }}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.store.BeforeApply = func([]replication.Record) { time.Sleep(10 * time.Millisecond) }
@@ -202,7 +202,7 @@ func TestAWriteThatTheOwnDiskRefusesFailsAlone(t *testing.T) {
 
 // A newly started node delays its acknowledgements, but does not delay concurrent writes behind
 // them.
-func TestWritesToANodeThatHasJustStartedWaitSideBySide(t *testing.T) {
+func TestWritesToAStartingNodeWaitConcurrently(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.Replica.SyncState.Enter(newMembers("a", "ab").View())
@@ -237,7 +237,7 @@ func putting(t *testing.T, n *node, level replication.Level, keys ...string) *sy
 	return running
 }
 
-func TestWritesThatComeMeanwhileLeaveTogetherToAllReplicas(t *testing.T) {
+func TestQueuedWritesAreSentToAllPeersInOneBatch(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		given := make(map[string]*list[int])
 		for id, n := range cl {
@@ -257,7 +257,7 @@ func TestWritesThatComeMeanwhileLeaveTogetherToAllReplicas(t *testing.T) {
 	})
 }
 
-func TestTheNextWritesWaitForTheReplicasThatTheLastOnesNeed(t *testing.T) {
+func TestNextWritesWaitForTheReplicasThatTheLastOnesNeed(t *testing.T) {
 	for name, tc := range map[string]struct {
 		own, b, c time.Duration // how long these replicas take
 		level     replication.Level
@@ -291,7 +291,7 @@ func TestTheNextWritesWaitForTheReplicasThatTheLastOnesNeed(t *testing.T) {
 }
 
 // Half of the clients would otherwise be in every other batch.
-func TestWritesOfClientsThatComeBackSoonLeaveTogether(t *testing.T) {
+func TestBatchWaitsBrieflyForReturningClients(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		sizes := make([]int, 0, 10)
 		cl["a"].store.BeforeApply = func(records []replication.Record) {
@@ -316,7 +316,7 @@ func TestWritesOfClientsThatComeBackSoonLeaveTogether(t *testing.T) {
 }
 
 // Other conditional writes of its key wait for it, and promises expire.
-func TestAConditionalWriteWaitsForNoOthers(t *testing.T) {
+func TestConditionalWriteDoesNotWaitForABatch(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, began := cl["a"], time.Now()
 		a.store.BeforeApply = func([]replication.Record) { time.Sleep(5 * time.Millisecond) }
@@ -330,7 +330,7 @@ func TestAConditionalWriteWaitsForNoOthers(t *testing.T) {
 	})
 }
 
-func TestAWriteThatAPeerRefusesFailsAlone(t *testing.T) {
+func TestPeerErrorFailsOnlyOneWriteOfABatch(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.store.BeforeApply = func([]replication.Record) { time.Sleep(5 * time.Millisecond) }

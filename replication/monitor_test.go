@@ -22,7 +22,7 @@ func (n *node) monitor(t *testing.T) *replication.Monitor {
 	return n.Monitor
 }
 
-func TestMonitorNoticesWhoIsSilentAndWhoIsBack(t *testing.T) {
+func TestMonitorDetectsFailedAndRecoveredPeers(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.rosters("abc") // d is a learner
@@ -56,7 +56,7 @@ func TestMonitorNoticesWhoIsSilentAndWhoIsBack(t *testing.T) {
 }
 
 // The disk error may also come from the local disk, while it stores data from the response.
-func TestMonitorHoldsADiskAgainstNobody(t *testing.T) {
+func TestMonitorDoesNotReportPeersForDiskErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, disk := range []error{replication.ErrDiskFull, replication.ErrReadOnly} {
 			cl := newCluster(t, "ab", setup{})
@@ -69,7 +69,7 @@ func TestMonitorHoldsADiskAgainstNobody(t *testing.T) {
 }
 
 // On an overloaded machine an exchange can time out although the peer keeps serving writes.
-func TestMonitorTakesNobodyForGoneWhoAnswersOthers(t *testing.T) {
+func TestMonitorDoesNotReportAPeerThatServesOtherCalls(t *testing.T) {
 	for _, answers := range []bool{true, false} {
 		inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 			cl.spoil("b", freezes)
@@ -83,7 +83,7 @@ func TestMonitorTakesNobodyForGoneWhoAnswersOthers(t *testing.T) {
 	}
 }
 
-func TestMonitorHasOneExchangePerPeerAtATimeAboutEverySecond(t *testing.T) {
+func TestMonitorExchangesWithEachPeerOncePerSecond(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].monitor(t)
 		cl.spoil("b", freezes)
@@ -97,7 +97,7 @@ func TestMonitorHasOneExchangePerPeerAtATimeAboutEverySecond(t *testing.T) {
 	})
 }
 
-func TestMonitorFollowsTheMembers(t *testing.T) {
+func TestMonitorFollowsMembershipChanges(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		all := a.members.View().Members
@@ -124,7 +124,7 @@ func TestMonitorFollowsTheMembers(t *testing.T) {
 	})
 }
 
-func TestBehindCountsExactlyWhatAPeerIsNotKnownToHave(t *testing.T) {
+func TestBehindCountsTheWritesThatAPeerLacks(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		m := a.monitor(t)
@@ -173,7 +173,7 @@ func TestBehindCountsExactlyWhatAPeerIsNotKnownToHave(t *testing.T) {
 
 // While clients write, a peer always lacks some write, but that does not make it lag. A write that
 // stays missing is detected even while other writes arrive.
-func TestWhatIsOnItsWayIsToldFromWhatStaysMissing(t *testing.T) {
+func TestBehindDistinguishesInFlightFromMissingWrites(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		m := a.monitor(t)
@@ -208,7 +208,7 @@ func TestWhatIsOnItsWayIsToldFromWhatStaysMissing(t *testing.T) {
 }
 
 // A nil set in a response means the set whose hash was in the request.
-func TestWritesDuringAnExchangeAreNotTakenForKnownToThePeer(t *testing.T) {
+func TestBehindIncludesWritesDuringAnExchange(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.answered = func(what, _ string) {
@@ -224,7 +224,7 @@ func TestWritesDuringAnExchangeAreNotTakenForKnownToThePeer(t *testing.T) {
 	})
 }
 
-func TestMonitorObservesClocks(t *testing.T) {
+func TestMonitorAdvancesTheClockToThatOfPeers(t *testing.T) {
 	inCluster(t, "ab", setup{skew: map[string]time.Duration{"b": 400 * time.Millisecond}}, func(t *testing.T, cl cluster) {
 		ahead := cl["b"].clock.Next()
 		cl["a"].monitor(t)
@@ -235,7 +235,7 @@ func TestMonitorObservesClocks(t *testing.T) {
 	})
 }
 
-func TestClockThatIsFarFromTheMedianOfItsPeersSaysSo(t *testing.T) {
+func TestSkewIsReportedAgainstTheMedianOfPeers(t *testing.T) {
 	const ms = time.Millisecond
 	for name, row := range map[string]struct {
 		skew map[string]time.Duration
@@ -273,7 +273,7 @@ func TestClockThatIsFarFromTheMedianOfItsPeersSaysSo(t *testing.T) {
 
 // A node reports that its clock was set if the other clocks differ. No node does if all clocks were
 // set alike, even if the nodes have had few exchanges.
-func TestAClockThatIsSetIsReported(t *testing.T) {
+func TestClockThatIsSetIsReported(t *testing.T) {
 	for _, jumping := range []string{"a", "abcde"} {
 		for _, when := range []struct{ after, jump time.Duration }{
 			{10 * time.Second, 2 * time.Hour}, {10 * time.Second, -2 * time.Hour}, {500 * time.Millisecond, 2 * time.Hour}, {1500 * time.Millisecond, 2 * time.Hour},
@@ -330,7 +330,7 @@ func TestRequestsFromBeforeClocksWereSetShowNoSkew(t *testing.T) {
 	})
 }
 
-func TestOldSamplesOfClocksCountNoMore(t *testing.T) {
+func TestSkewIgnoresOldClockSamples(t *testing.T) {
 	inCluster(t, "abc", setup{skew: map[string]time.Duration{"b": time.Second, "c": time.Second}}, func(t *testing.T, cl cluster) {
 		m := cl["a"].monitor(t)
 		time.Sleep(2 * time.Second)
@@ -345,7 +345,7 @@ func TestOldSamplesOfClocksCountNoMore(t *testing.T) {
 	})
 }
 
-func TestStatusTellsTheSeenSetOnlyIfItDiffers(t *testing.T) {
+func TestStatusIncludesTheSeenSetOnlyIfItDiffers(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].mustPut(t, "foo", "", replication.LevelOne)
 		synctest.Wait()
@@ -366,7 +366,7 @@ func TestStatusTellsTheSeenSetOnlyIfItDiffers(t *testing.T) {
 
 // The only member serves its first client immediately, because it has no peer to check its data
 // against.
-func TestNodeAloneNeedsNoComparison(t *testing.T) {
+func TestRollbackCheckIsSkippedOnTheOnlyMember(t *testing.T) {
 	for ids, want := range map[string]bool{"a": true, "ab": false} {
 		a := newCluster(t, ids, setup{})["a"]
 		a.members.rosters(ids)

@@ -51,7 +51,7 @@ func TestNewMemberPullsOnceMoreBeforeItCounts(t *testing.T) {
 }
 
 // Nodes a and c have a write that b missed. Then c loses its data, and a dies.
-func TestMemberThatLostWritesCountsForNoRead(t *testing.T) {
+func TestMemberThatLostWritesDoesNotCountForReads(t *testing.T) {
 	for name, loss := range map[string]string{"it is blank": "", "it was synced before its store lost writes": "a loss"} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			a, b, c := cl["a"], cl["b"], cl["c"]
@@ -102,7 +102,7 @@ func TestAcceptedLossLetsABlankMemberServe(t *testing.T) {
 	})
 }
 
-func TestAllMembersBlankCanBeSavedByAcceptingTheLoss(t *testing.T) {
+func TestAcceptLossRecoversAClusterOfEmptyMembers(t *testing.T) {
 	inCluster(t, "abc", setup{blank: "abc"}, func(t *testing.T, cl cluster) {
 		for _, n := range cl {
 			for id := range cl {
@@ -156,7 +156,7 @@ func openMemoryMarked(t testing.TB, n *node) bool {
 }
 
 // Having been synced in another cluster does not count.
-func TestMarkOfAnotherClusterDoesNotCount(t *testing.T) {
+func TestSyncedMarkOfAnotherClusterIsIgnored(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		c := cl["c"]
 		if err := c.state.SaveState("synced", []byte("c2 c")); err != nil {
@@ -178,7 +178,7 @@ func TestMarkOfAnotherClusterDoesNotCount(t *testing.T) {
 	})
 }
 
-func TestStatusTellsHowFarANodeThatIsNotSyncedHasGot(t *testing.T) {
+func TestStatusReportsCatchUpProgress(t *testing.T) {
 	inCluster(t, "abc", setup{pageRecords: 10, blank: "c"}, func(t *testing.T, cl cluster) {
 		a, c := cl["a"], cl["c"]
 		a.peers.set("c", refuses)
@@ -201,7 +201,7 @@ func TestStatusTellsHowFarANodeThatIsNotSyncedHasGot(t *testing.T) {
 	})
 }
 
-func TestFrozenReplicaTakesNoMoreWritesAndWaitsForThoseUnderWay(t *testing.T) {
+func TestFreezeRejectsNewWritesAndAwaitsRunningOnes(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		b := cl["b"]
 		leaving, park := errors.New("leaving"), make(chan struct{})
@@ -273,7 +273,7 @@ func TestFrozenReplicaStillCatchesUp(t *testing.T) {
 	})
 }
 
-func TestAllHaveWaitsUntilEveryLiveMemberToldSo(t *testing.T) {
+func TestAwaitHandoffWaitsForEveryLiveMember(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		for _, n := range cl {
 			n.members.rosters("abc") // d is a learner
@@ -340,7 +340,7 @@ func TestHandoffSkipsBrokenDisksButNeedsAMajority(t *testing.T) {
 }
 
 // A learner with a value that was deleted must be known to all nodes that have seen the deletion.
-func TestNothingIsOfferedToANodeThatIsNotEnrolled(t *testing.T) {
+func TestPullIsRejectedForANodeThatIsNotEnrolled(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		var enrolled []string

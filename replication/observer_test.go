@@ -50,7 +50,7 @@ func expiringAt(written, expires int) replication.Record {
 	return r
 }
 
-func TestANodeThatMissedARenewalDoesNotExpireTheValue(t *testing.T) {
+func TestNodeThatMissedARenewalDoesNotExpireTheValue(t *testing.T) {
 	for name, link := range map[string]link{"connected": nil, "partitioned": refuses} {
 		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -97,7 +97,7 @@ func TestTransitionsOfRecordsThatArriveAfterTenSeconds(t *testing.T) {
 	}
 }
 
-func TestAPullThatSkipsAWriteIsReported(t *testing.T) {
+func TestPullThatSkipsAWriteIsReported(t *testing.T) {
 	for wasFenced, want := range map[bool]string{false: "del missed", true: "del"} {
 		runInCluster(t, fmt.Sprint("fenced ", wasFenced), "abc", setup{}, func(t *testing.T, cl cluster) {
 			events := observe(cl["a"])
@@ -115,7 +115,7 @@ func TestAPullThatSkipsAWriteIsReported(t *testing.T) {
 	}
 }
 
-func TestAPullThatOvertakesAWriteInFlightIsNotReported(t *testing.T) {
+func TestPullThatOvertakesAWriteInFlightIsNotReported(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		events := observe(cl["a"])
 		overtaken := record("k", "v", at(0))
@@ -130,7 +130,7 @@ func TestAPullThatOvertakesAWriteInFlightIsNotReported(t *testing.T) {
 	})
 }
 
-func TestASlowReplicaIsSentTheTombstoneOfAnExpiredValue(t *testing.T) {
+func TestSlowReplicaIsSentTheTombstoneOfAnExpiredValue(t *testing.T) {
 	for _, slow := range []string{"b", "c"} {
 		runInCluster(t, slow, "abc", setup{}, func(t *testing.T, cl cluster) {
 			cl.put(t, "abc", expiringAt(0, 1))

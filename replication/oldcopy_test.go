@@ -69,7 +69,7 @@ func (n *node) told() (synced bool) {
 // Node c starts from a copy of its data that predates a deletion whose tombstone has been
 // collected. The copy is from before c was synced, so c must pull from all peers. A pull before the
 // first exchange has finished would hide the missing writes.
-func TestOldCopyOfANodeIsFoundOutAndNeverReliedOn(t *testing.T) {
+func TestRollbackIsDetectedBeforeTheNodeCounts(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, id := range []string{"a", "b"} {
 			cl[id].syncer(t)
@@ -105,7 +105,7 @@ func TestOldCopyOfANodeIsFoundOutAndNeverReliedOn(t *testing.T) {
 	})
 }
 
-func TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain(t *testing.T) {
+func TestRollbackIsNotReportedAgainAfterTheDataWasDiscarded(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, id := range []string{"a", "b"} {
 			cl[id].peers.lost = func(_ context.Context, what, id string) error {
@@ -165,7 +165,7 @@ func TestNodeThatGaveItsDataUpCatchesUpAndIsNotSuspectedAgain(t *testing.T) {
 
 // Node a discarded its data once, and now starts from an earlier copy. Its next generation must be
 // above both, or its reports from the generation that the peers remember would count again.
-func TestDataOfAnEarlierLifeIsAnOldCopy(t *testing.T) {
+func TestRollbackToAnEarlierGenerationIsDetected(t *testing.T) {
 	a, none := newCluster(t, "ab", setup{})["a"], new(seen.Set)
 	if err := a.Replica.CheckRollback("b", replication.Status{Seen: none, PastReports: none, PastReportsGeneration: 1}); !errors.Is(err, replication.ErrRolledBack) {
 		t.Errorf("got %v, want ErrGoneBack", err)
@@ -180,7 +180,7 @@ func TestDataOfAnEarlierLifeIsAnOldCopy(t *testing.T) {
 
 // A copy from before the first write has no wrong records, but would count toward quorums for
 // writes that it has lost.
-func TestOldCopyWithoutAnyWritesIsFoundOut(t *testing.T) {
+func TestRollbackToAnEmptyCopyIsDetected(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].syncer(t)
 		b := cl["b"]
@@ -199,7 +199,7 @@ func TestOldCopyWithoutAnyWritesIsFoundOut(t *testing.T) {
 
 // A virtual machine that is resumed from a snapshot does not know of the writes that it made after
 // the snapshot.
-func TestProcessThatIsBehindItsOwnWritesHasGoneBack(t *testing.T) {
+func TestRollbackOfARunningProcessIsDetected(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		s := a.syncer(t)
@@ -222,7 +222,7 @@ func TestProcessThatIsBehindItsOwnWritesHasGoneBack(t *testing.T) {
 }
 
 // Once a node has announced that it is synced, its peers rely on it.
-func TestOldCopyThatIsFoundOutWhileTheDiskIsAwaitedNeverCounts(t *testing.T) {
+func TestRollbackDetectedDuringASavePreventsTheSyncedState(t *testing.T) {
 	inCluster(t, "ab", setup{blank: "a"}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.state.onSave(func(name string) error {
@@ -243,7 +243,7 @@ func TestOldCopyThatIsFoundOutWhileTheDiskIsAwaitedNeverCounts(t *testing.T) {
 }
 
 // A pull must detect an old copy just like an exchange, and must not merge the set that proves it.
-func TestPullDoesNotUniteWritesOfThisProcessThatItDidNotMake(t *testing.T) {
+func TestRollbackIsDetectedByAPull(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.open = func(id string, mine *seen.Set) (replication.Pull, error) {
@@ -261,7 +261,7 @@ func TestPullDoesNotUniteWritesOfThisProcessThatItDidNotMake(t *testing.T) {
 	})
 }
 
-func TestNodeReliesOnItsDataOnceEveryLiveMemberWasCompared(t *testing.T) {
+func TestRollbackCheckWaitsForEveryLiveMember(t *testing.T) {
 	const ms = time.Millisecond
 	for name, row := range map[string]struct {
 		ids      string

@@ -18,7 +18,7 @@ func (n *node) wantRead(t *testing.T, want string) {
 
 // Node c pulls a write that is still in flight, after it has promised a ballot to an update that has not
 // seen the write. If c stored the write, it would acknowledge it, and the update would overwrite it.
-func TestAPulledWriteDoesNotBypassThePromiseForAnUpdateThatMissedIt(t *testing.T) {
+func TestPulledWriteDoesNotBypassThePromiseForAnUpdateThatMissedIt(t *testing.T) {
 	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		wait := cl.delayedPut(t, "set", replication.LevelDefault)
 		pulled, _ := cl["a"].store.Get("k")
@@ -44,7 +44,7 @@ func TestAPulledWriteDoesNotBypassThePromiseForAnUpdateThatMissedIt(t *testing.T
 }
 
 // A failed update from a clock that is ahead has reached only c, and its promises have expired.
-func TestADefaultWriteFollowsAFailedUpdateThatItsProbeMissed(t *testing.T) {
+func TestDefaultWriteFollowsAFailedUpdateThatItsProbeMissed(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("c", takes(time.Millisecond))
@@ -91,7 +91,7 @@ func TestNewMembersDoNotAcknowledgeAWriteThatAnUpdateMissed(t *testing.T) {
 	}
 }
 
-func TestAnEarlyWriteThatOvertakesAProbeIsKept(t *testing.T) {
+func TestEarlyWriteThatOvertakesAProbeIsKept(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("bc", takes(100*time.Millisecond))

@@ -56,7 +56,7 @@ func (cl cluster) appendTo(t *testing.T, id, text string) (found string) {
 	return found
 }
 
-func TestAWriteDoesNotUndoAnUpdateThatHasSeenIt(t *testing.T) {
+func TestWriteDoesNotUndoAnUpdateThatHasSeenIt(t *testing.T) {
 	for _, level := range majorityLevels {
 		runInCluster(t, level.String(), "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 			wait := cl.delayedPut(t, "set", level)
@@ -73,7 +73,7 @@ func TestAWriteDoesNotUndoAnUpdateThatHasSeenIt(t *testing.T) {
 	}
 }
 
-func TestAWriteFollowsAnUpdateThatHasNotSeenIt(t *testing.T) {
+func TestWriteFollowsAnUpdateThatHasNotSeenIt(t *testing.T) {
 	for _, level := range majorityLevels {
 		runInCluster(t, level.String(), "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 			wait := cl.delayedPut(t, "set", level)
@@ -90,7 +90,7 @@ func TestAWriteFollowsAnUpdateThatHasNotSeenIt(t *testing.T) {
 	}
 }
 
-func TestAWriteThatWasOverwrittenDoesNotReturn(t *testing.T) {
+func TestWriteThatWasOverwrittenDoesNotReturn(t *testing.T) {
 	for _, level := range majorityLevels {
 		for _, updates := range []bool{false, true} {
 			runInCluster(t, fmt.Sprint(level, ", update: ", updates), "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
@@ -107,7 +107,7 @@ func TestAWriteThatWasOverwrittenDoesNotReturn(t *testing.T) {
 }
 
 // The current record is 20 minutes ahead of the write, which is more than its version can express.
-func TestAWriteReportsAnUnknownOutcomeIfItsRootIsOutOfRange(t *testing.T) {
+func TestWriteReportsAnUnknownOutcomeIfItsRootIsOutOfRange(t *testing.T) {
 	with := setup{instantProbes: true, skew: map[string]time.Duration{"b": 20 * time.Minute}}
 	inCluster(t, "abc", with, func(t *testing.T, cl cluster) {
 		cl["a"].peers.set("bc", takes(time.Second/2))
@@ -122,7 +122,7 @@ func TestAWriteReportsAnUnknownOutcomeIfItsRootIsOutOfRange(t *testing.T) {
 	})
 }
 
-func TestAProbedWriteIsSentOnceAboveWhatAMajorityHas(t *testing.T) {
+func TestProbedWriteIsSentOnceAboveTheVersionOfAMajority(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "bc", record("k", "from a clock that is ahead", at(3600)))
 		a := cl["a"]
@@ -170,7 +170,7 @@ func TestWritesInOneBatchShareAProbe(t *testing.T) {
 	})
 }
 
-func TestAProbeAsksTheNearestPeer(t *testing.T) {
+func TestProbeAsksTheNearestPeer(t *testing.T) {
 	for near, far := range map[string]string{"b": "c", "c": "b"} {
 		runInCluster(t, near, "abc", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -186,7 +186,7 @@ func TestAProbeAsksTheNearestPeer(t *testing.T) {
 	}
 }
 
-func TestAWriteWhoseProbeFailsHasNoEffect(t *testing.T) {
+func TestWriteWhoseProbeFailsHasNoEffect(t *testing.T) {
 	for name, tc := range map[string]struct {
 		link link
 		took time.Duration
@@ -207,7 +207,7 @@ func TestAWriteWhoseProbeFailsHasNoEffect(t *testing.T) {
 
 // Without a synced majority no probe can succeed. The write stays available, but if it meets a newer
 // record it can neither count that nor be stamped again.
-func TestAWriteWithoutASyncedMajority(t *testing.T) {
+func TestWriteWithoutASyncedMajority(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.live("c", false)
@@ -221,7 +221,7 @@ func TestAWriteWithoutASyncedMajority(t *testing.T) {
 	})
 }
 
-func TestAWriteReplacesACorruptRecordFromTheFuture(t *testing.T) {
+func TestWriteReplacesACorruptRecordFromTheFuture(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("k", "old", at(3600)))
 		cl["a"].store.Damage("k")
@@ -230,7 +230,7 @@ func TestAWriteReplacesACorruptRecordFromTheFuture(t *testing.T) {
 	})
 }
 
-func TestADefaultWriteFollowsAnEarlyWriteThatItsProbeMissed(t *testing.T) {
+func TestDefaultWriteFollowsAnEarlyWriteThatItsProbeMissed(t *testing.T) {
 	inCluster(t, "abc", setup{skew: map[string]time.Duration{"c": time.Hour}}, func(t *testing.T, cl cluster) {
 		cl["c"].peers.set("ab", refuses)
 		cl["c"].mustPut(t, "k", "early", replication.LevelOne)
@@ -242,7 +242,7 @@ func TestADefaultWriteFollowsAnEarlyWriteThatItsProbeMissed(t *testing.T) {
 }
 
 // The clock of a is behind by more than the age at which tombstones are collected.
-func TestADefaultWriteFollowsATombstoneThatOnlyOneReplicaStillHas(t *testing.T) {
+func TestDefaultWriteFollowsATombstoneThatOnlyOneReplicaStillHas(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", tombstone("k", at(3600)))
 		cl["a"].drop(t, "k", at(3600))
@@ -254,7 +254,7 @@ func TestADefaultWriteFollowsATombstoneThatOnlyOneReplicaStillHas(t *testing.T) 
 	})
 }
 
-func TestAnUpdateSeesAWriteThatCompletedBeforeItStarted(t *testing.T) {
+func TestUpdateSeesAWriteThatCompletedBeforeItStarted(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["b"].mustPut(t, "k", "old", replication.LevelAll)
 		// The promises for a first update are made immediately, but their replies are delayed.
@@ -297,7 +297,7 @@ func TestClientsOfAHotKeyKeepSharingOneRound(t *testing.T) {
 	})
 }
 
-func TestAPlainWriteDoesNotShortenTheLeaseOfAnUpdate(t *testing.T) {
+func TestPlainWriteDoesNotShortenTheLeaseOfAnUpdate(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		replica, other := cl["a"].Replica, at(3)
 		other.Origin++
@@ -312,7 +312,7 @@ func TestAPlainWriteDoesNotShortenTheLeaseOfAnUpdate(t *testing.T) {
 	})
 }
 
-func TestAStalePrepareDoesNotReleaseTheLeaseOfALaterRound(t *testing.T) {
+func TestStalePrepareDoesNotReleaseTheLeaseOfALaterRound(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		replica, other := cl["a"].Replica, at(3)
 		other.Origin++
@@ -327,7 +327,7 @@ func TestAStalePrepareDoesNotReleaseTheLeaseOfALaterRound(t *testing.T) {
 	})
 }
 
-func TestAnUpdateWaitsForPausedPeersUntilItsDeadline(t *testing.T) {
+func TestUpdateWaitsForPausedPeersUntilItsDeadline(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, calls := cl["a"], 0
 		cl.mustUpdate(t, "a", func(replication.Record) (replication.Record, bool) {
@@ -340,7 +340,7 @@ func TestAnUpdateWaitsForPausedPeersUntilItsDeadline(t *testing.T) {
 	})
 }
 
-func TestAnUpdateThatMayBeStoredIsNeverReportedAsNotReady(t *testing.T) {
+func TestUpdateThatMayBeStoredIsNeverReportedAsNotReady(t *testing.T) {
 	inCluster(t, "abc", refusing("bc"), func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		var rejections atomic.Int32

@@ -7,7 +7,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-func TestStatsTellHowRequestsEnded(t *testing.T) {
+func TestStatsCountRequestOutcomes(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		put := func(ctx context.Context, key string, level replication.Level) {

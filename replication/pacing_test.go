@@ -43,7 +43,7 @@ func TestExpirySpeedsUpWithTheBacklog(t *testing.T) {
 	})
 }
 
-func TestPeerThatCannotReplaceLostRecordsIsAskedEverMoreRarely(t *testing.T) {
+func TestRepairOfLostRecordsBacksOff(t *testing.T) {
 	for name, change := range map[string]func(n *node){
 		"no pull": (*node).refusePulls,
 		"no page": func(n *node) {
@@ -82,7 +82,7 @@ func TestPeerThatCannotReplaceLostRecordsIsAskedEverMoreRarely(t *testing.T) {
 	}
 }
 
-func TestAPeerThatIsBackIsForgivenAsSoonAsItAsks(t *testing.T) {
+func TestRecoveredPeerIsLiveAfterItsFirstRequest(t *testing.T) {
 	inCluster(t, fifty, setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
 		time.Sleep(10 * time.Second)

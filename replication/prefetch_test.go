@@ -28,7 +28,7 @@ func (s *blockedReads) Get(key string) (replication.Record, error) {
 	return s.Store.Get(key)
 }
 
-func TestTheNumberOfConcurrentReads(t *testing.T) {
+func TestPrefetchLimitsConcurrentReads(t *testing.T) {
 	const keys = 40
 	startAll := func(_ *testing.T, n *node) {
 		for i := range keys {

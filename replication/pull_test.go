@@ -66,7 +66,7 @@ func pages(t *testing.T, o *replication.Replica, pull replication.Pull) (keys []
 	}
 }
 
-func TestPagesHoldWhatIsLackingWithinTheirLimits(t *testing.T) {
+func TestPullPagesContainMissingRecordsWithinTheirLimits(t *testing.T) {
 	fill := func() *storetest.Memory {
 		store := new(storetest.Memory)
 		for i, size := range []int{10, 5000, 10, 300, 300, 300, 10} {
@@ -108,7 +108,7 @@ func TestPagesHoldWhatIsLackingWithinTheirLimits(t *testing.T) {
 	}
 }
 
-func TestPageHoldsTheRecordsOfItsTimeAndCanBeAskedForAgain(t *testing.T) {
+func TestPullPageHasCurrentRecordsAndCanBeRetried(t *testing.T) {
 	store := new(storetest.Memory)
 	store.Apply([]replication.Record{record("a", "old", at(1)), record("b", "old", at(2)), record("c", "old", at(3))})
 	o := offersOf(t, store, paging{records: 2})
@@ -218,7 +218,7 @@ func (f *forgetful) Get(key string) (replication.Record, error) {
 func (f *forgetful) Cached(string) (record replication.Record, cached bool, err error) { return }
 
 // The requesting node may not know yet that the peer is not synced.
-func TestNodeThatIsNotSyncedAnswersNothingThatCounts(t *testing.T) {
+func TestUnsyncedNodeRejectsPeerReadsAndPromises(t *testing.T) {
 	members, store := newMembers("a", "abc"), new(storetest.Memory)
 	store.Apply([]replication.Record{record("k", "v", at(1))})
 	o := offersAmong(t, members, store, paging{})
@@ -236,7 +236,7 @@ func TestNodeThatIsNotSyncedAnswersNothingThatCounts(t *testing.T) {
 	}
 }
 
-func TestOpenPullsAreFewAndDoNotOutliveTheirUse(t *testing.T) {
+func TestOpenPullsAreLimitedAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := offersOf(t, new(storetest.Memory), paging{})
 		gone := func(pull replication.Pull) bool {
@@ -274,7 +274,7 @@ func TestOpenPullsAreFewAndDoNotOutliveTheirUse(t *testing.T) {
 	})
 }
 
-func TestPullOfAnEarlierProcessIsGone(t *testing.T) {
+func TestPullDoesNotSurviveARestart(t *testing.T) {
 	store := new(storetest.Memory)
 	pull := open(t, offersOf(t, store, paging{}), "b", new(seen.Set))
 	again := offersOf(t, store, paging{})
@@ -286,7 +286,7 @@ func TestPullOfAnEarlierProcessIsGone(t *testing.T) {
 
 // A tombstone can be collected between the opening of a pull and the request for its page. The pull
 // is then incomplete, and the next one does not repeat the records that have arrived.
-func TestPullFromWhichATombstoneWasCollectedIsCompleteTheSecondTime(t *testing.T) {
+func TestPullInterruptedByAPurgeCompletesOnRetry(t *testing.T) {
 	store := new(storetest.Memory)
 	for i, key := range []string{"a", "b", "c"} {
 		store.Apply([]replication.Record{record(key, "v", at(i+1))})
@@ -336,7 +336,7 @@ func (s dropping) Lacking(remote *seen.Set) ([]string, bool) {
 
 // A pull must report a tombstone that was collected while it was being opened. Otherwise the
 // receiver could resurrect the key.
-func TestAPullTellsOfATombstoneCollectedMeanwhile(t *testing.T) {
+func TestPullReportsATombstonePurgedWhileItOpens(t *testing.T) {
 	cl := make(cluster)
 	cl = newCluster(t, "a", setup{store: func(_ string, s replication.Store, _ *version.Clock) replication.Store {
 		return dropping{s, func() { cl["a"].forget(t, "k", at(1)) }}

@@ -35,7 +35,7 @@ func TestReadOfAnUnknownKeyIsNotFoundWithAReceipt(t *testing.T) {
 	})
 }
 
-func TestReadOfOneAsksTheOwnStoreAlone(t *testing.T) {
+func TestReadAtLevelOneUsesOnlyTheLocalStore(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "old", at(-99)))
 		cl.put(t, "b", record("foo", "new", at(-9)))
@@ -56,7 +56,7 @@ func (d hungDisk) Get(key string) (replication.Record, error) {
 
 func (hungDisk) Cached(string) (record replication.Record, cached bool, err error) { return }
 
-func TestAHungDiskHoldsUpNoReader(t *testing.T) {
+func TestReadIsNotBlockedByAHungDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster(t, "ab", setup{store: func(id string, s replication.Store, _ *version.Clock) replication.Store {
 			if id == "a" {
@@ -80,7 +80,7 @@ func TestAHungDiskHoldsUpNoReader(t *testing.T) {
 }
 
 // Recall returns the result of a read at level one, if that needs neither a peer nor the disk.
-func TestRecallAnswersWhatAReadOfOneWould(t *testing.T) {
+func TestGetCachedMatchesAReadAtLevelOne(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		want := func(when, key, want string) {
@@ -117,7 +117,7 @@ func TestRecallAnswersWhatAReadOfOneWould(t *testing.T) {
 	})
 }
 
-func TestNodeThatIsNotSyncedAsksOthersInstead(t *testing.T) {
+func TestReadOnAnUnsyncedNodeUsesPeers(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].members.synced("a", false)
 		cl.put(t, "bc", record("foo", "new", at(-9)))
@@ -157,7 +157,7 @@ func TestReadsSpreadOverPeers(t *testing.T) {
 
 // A member that is about to stop may drop a request, so reads prefer other members. It still counts
 // when it is needed.
-func TestReadsAskMembersThatStopOnlyIfTheyMust(t *testing.T) {
+func TestReadAvoidsDrainingMembers(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].members.changeMember("bd", func(m *replication.Member) { m.Draining = true })
 		for range 20 {
@@ -172,7 +172,7 @@ func TestReadsAskMembersThatStopOnlyIfTheyMust(t *testing.T) {
 	})
 }
 
-func TestReadsAskNoLearner(t *testing.T) {
+func TestReadSkipsLearners(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].members.rosters("ac")
 		cl.put(t, "b", record("foo", "new", at(-9)))
@@ -188,7 +188,7 @@ func TestReadsAskNoLearner(t *testing.T) {
 	})
 }
 
-func TestReadReturnsTheNewestAndRepairsBeforeItAnswers(t *testing.T) {
+func TestReadRepairsBeforeItReturnsTheNewestValue(t *testing.T) {
 	for _, known := range []string{"a", "b", "c", "ab", "bc"} {
 		inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 			for i, id := range []string{"a", "b", "c"} {
@@ -251,7 +251,7 @@ func TestReplicaThatCannotBeRepairedDoesNotCount(t *testing.T) {
 // replacedWithin is the maximum time from a read that finds a corrupt record until its repair.
 const replacedWithin = 1500 * time.Millisecond
 
-func TestDamagedRecordIsUnknownAndMendedFromAnother(t *testing.T) {
+func TestCorruptRecordIsSkippedAndRepairedFromAPeer(t *testing.T) {
 	for _, damaged := range []string{"a", "b"} {
 		inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 			cl.put(t, "abc", record("foo", "bar", at(-9)))
@@ -280,7 +280,7 @@ func TestDamagedRecordIsUnknownAndMendedFromAnother(t *testing.T) {
 	}
 }
 
-func TestDamagedOwnRecordIsReadFromAnotherAtLevelOne(t *testing.T) {
+func TestCorruptLocalRecordIsReadFromAPeerAtLevelOne(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "abc", record("foo", "bar", at(-9)))
 		cl.run(t)
@@ -292,7 +292,7 @@ func TestDamagedOwnRecordIsReadFromAnotherAtLevelOne(t *testing.T) {
 	})
 }
 
-func TestDamagedRecordIsNeverTakenForAbsent(t *testing.T) {
+func TestCorruptRecordIsNeverReportedAsMissing(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].store.Damage("foo")
 		cl["b"].store.Damage("foo")
@@ -304,7 +304,7 @@ func TestDamagedRecordIsNeverTakenForAbsent(t *testing.T) {
 	})
 }
 
-func TestSomethingNewerMetAtTheFetchBecomesTheWinner(t *testing.T) {
+func TestReadReturnsANewerRecordFoundByItsFetch(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "old", at(-99)))
 		cl.put(t, "bc", record("foo", "new", at(-9)))
@@ -321,7 +321,7 @@ func TestSomethingNewerMetAtTheFetchBecomesTheWinner(t *testing.T) {
 	})
 }
 
-func TestFetchThatMakesNoSenseCostsThatReplica(t *testing.T) {
+func TestReadSkipsAPeerWithAnInvalidFetchResponse(t *testing.T) {
 	for name, answer := range map[string]func() (replication.Record, error){
 		"nothing after all": func() (replication.Record, error) { return replication.Record{}, replication.ErrNotFound },
 		"an older one":      func() (replication.Record, error) { return record("foo", "nonsense", at(-50)), nil },
@@ -354,7 +354,7 @@ func TestFetchThatMakesNoSenseCostsThatReplica(t *testing.T) {
 	}
 }
 
-func TestReadAsksAnotherWhenAReplicaFailsOrIsSilent(t *testing.T) {
+func TestReadFailsOverFromAFailedOrSilentPeer(t *testing.T) {
 	for name, row := range map[string]struct {
 		spoil link
 		want  time.Duration
@@ -382,7 +382,7 @@ func TestReadAsksAnotherWhenAReplicaFailsOrIsSilent(t *testing.T) {
 	}
 }
 
-func TestReadAsksAnotherWhenAReplicaIsLate(t *testing.T) {
+func TestReadHedgesWhenAPeerIsLate(t *testing.T) {
 	const hedge, forgiven = 50 * time.Millisecond, time.Second
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for id := range cl {
@@ -420,7 +420,7 @@ func TestReadAsksAnotherWhenAReplicaIsLate(t *testing.T) {
 	})
 }
 
-func TestSilenceIsCountedFromWhenEachWasAsked(t *testing.T) {
+func TestSilenceTimeoutStartsWhenEachPeerIsCalled(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		// b and c are queried first. After half a second d replaces b, and responds only after c
@@ -439,7 +439,7 @@ func TestSilenceIsCountedFromWhenEachWasAsked(t *testing.T) {
 	})
 }
 
-func TestReadAtAllWaitsForTheSlowAndAtDefaultDoesNot(t *testing.T) {
+func TestReadWaitsForSlowMembersOnlyAtLevelAll(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "c", record("foo", "new", at(-9)))
 		cl.spoil("c", takes(1500*time.Millisecond))
@@ -455,7 +455,7 @@ func TestReadAtAllWaitsForTheSlowAndAtDefaultDoesNot(t *testing.T) {
 	})
 }
 
-func TestReadGivesUpAtItsTimeout(t *testing.T) {
+func TestReadFailsAtItsTimeout(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.spoil("c", freezes)
 		start := time.Now()
@@ -465,7 +465,7 @@ func TestReadGivesUpAtItsTimeout(t *testing.T) {
 	})
 }
 
-func TestReadOfAClientThatIsGoneBlamesNobody(t *testing.T) {
+func TestCancelledReadReportsNoPeerAsFailed(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.spoil("bc", freezes)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second/10)
@@ -479,7 +479,7 @@ func TestReadOfAClientThatIsGoneBlamesNobody(t *testing.T) {
 	})
 }
 
-func TestRosterThatGrowsUnderWayMakesAReadAskMore(t *testing.T) {
+func TestReadFollowsARosterThatGrows(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.rosters("ab")
@@ -497,7 +497,7 @@ func TestRosterThatGrowsUnderWayMakesAReadAskMore(t *testing.T) {
 	})
 }
 
-func TestReadFollowsNoWriterForEver(t *testing.T) {
+func TestReadFinishesDespiteContinuousWrites(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "new", at(-9)))
 		// Another client always writes to b before the repair arrives.
@@ -515,7 +515,7 @@ func TestReadFollowsNoWriterForEver(t *testing.T) {
 
 // A node that restarts with an old copy of its data receives requests from peers that still
 // consider it synced.
-func TestANodeThatIsNotSyncedCountsForNoReadThoughOthersTakeItForSynced(t *testing.T) {
+func TestUnsyncedNodeDoesNotCountForReadsOfOutdatedPeers(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, c := cl["a"], cl["c"]
 		cl.put(t, "b", record("k", "new", at(2)))
@@ -592,7 +592,7 @@ func (f fencing) Apply(records []replication.Record) []replication.Outcome {
 }
 
 // A read past its deadline has no record that it could commit above a promise.
-func TestALateReadHasNothingToAgreeOn(t *testing.T) {
+func TestReadStartsNoConsensusAfterItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ahead := new(atomic.Int64)
 		cl := newCluster(t, "ab", setup{jumps: ahead, store: func(id string, s replication.Store, _ *version.Clock) replication.Store {
@@ -624,7 +624,7 @@ var pauses = map[string]func(ahead *atomic.Int64){
 
 // The node was frozen or suspended while the replies were queued. The records that they describe
 // may since have been deleted everywhere, and their tombstones collected.
-func TestAReadThatWasPausedWritesNothing(t *testing.T) {
+func TestReadThatWasPausedWritesNothing(t *testing.T) {
 	for name, pause := range pauses {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -647,7 +647,7 @@ func TestAReadThatWasPausedWritesNothing(t *testing.T) {
 }
 
 // The clock jumps forward just before a read repair.
-func TestAReadIsServedAlthoughTheClockLeaps(t *testing.T) {
+func TestReadIsServedAlthoughTheClockLeaps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ahead := new(atomic.Int64)
 		cl := newCluster(t, "ab", setup{jumps: ahead, store: func(id string, s replication.Store, _ *version.Clock) replication.Store {

@@ -41,7 +41,7 @@ func readSeen(t *testing.T, n *node, level replication.Level, writes ...version.
 	return string(record.Value), err
 }
 
-func TestAReadHasWhatItNamesWhateverBecameOfIt(t *testing.T) {
+func TestAwaitedWriteOrItsSuccessorIsRead(t *testing.T) {
 	ok := func(t *testing.T, err error) {
 		t.Helper()
 		if err != nil {
@@ -101,7 +101,7 @@ func TestAReadHasWhatItNamesWhateverBecameOfIt(t *testing.T) {
 	}
 }
 
-func TestWhyAWriteIsUnseen(t *testing.T) {
+func TestAwaitExplainsWhyAWriteIsUnseen(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.run(t)
 		time.Sleep(5 * time.Second)
@@ -136,7 +136,7 @@ func TestWhyAWriteIsUnseen(t *testing.T) {
 }
 
 // Another replica responds faster, but has not seen the write.
-func TestAReadThatNamesWritesGoesByThisNode(t *testing.T) {
+func TestReadAfterAwaitIncludesTheLocalStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := func(id string, s replication.Store, _ *version.Clock) replication.Store {
 			if id == "a" {
@@ -167,7 +167,7 @@ func (slowDisk) Cached(string) (record replication.Record, cached bool, err erro
 
 // Clients write and delete one key at level one and read it through other nodes, while nodes are
 // isolated in turn. No client reads a state older than its own last write.
-func TestASessionReadsNothingOlderThanItsOwn(t *testing.T) {
+func TestSessionReadsNothingOlderThanItsLastWrite(t *testing.T) {
 	for seed := range seed.Series(5) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))

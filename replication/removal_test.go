@@ -10,7 +10,7 @@ import (
 
 // Nodes a, d and e, a majority of five, accepted a write while b and c were absent. Before d and e
 // are both removed, b and c must have the write, because they form a quorum of the remaining three.
-func TestAMemberCanBeSparedOnceAMajorityHasWhatAMajorityHad(t *testing.T) {
+func TestAwaitSafeRemovalWaitsForTheRemainingMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, asked := range []string{"a", "b"} { // one that has the write, and one that does not
 			cl := newCluster(t, "abcde", setup{})
@@ -48,7 +48,7 @@ func TestAMemberCanBeSparedOnceAMajorityHasWhatAMajorityHad(t *testing.T) {
 }
 
 // The removal of one of three members never waits, because the other two are in every quorum.
-func TestOneOfThreeCanAlwaysBeSpared(t *testing.T) {
+func TestAwaitSafeRemovalDoesNotWaitForOneOfThree(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "bar", at(-9)))
 		began := time.Now()

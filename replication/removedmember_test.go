@@ -98,7 +98,7 @@ func (j joining) run(t *testing.T, cl cluster) *node {
 }
 
 // The members collected the tombstone without waiting for d, because they did not know d.
-func TestDataFromARemovedMemberBringsNoDeletedKeyBack(t *testing.T) {
+func TestDataOfARemovedMemberResurrectsNoKey(t *testing.T) {
 	for name, j := range map[string]joining{
 		"all of it":                {cut: true},
 		"a part of it":             {cut: true, partly: true},
@@ -123,7 +123,7 @@ func TestNothingIsFetchedTwiceBecauseItsSourceHasLeft(t *testing.T) {
 }
 
 // Member c is down while all nodes that knew it are replaced, and then returns with an old copy.
-func TestOldCopyIsFoundOutByNodesThatNeverMetTheMember(t *testing.T) {
+func TestRollbackIsDetectedByNodesThatNeverMetTheMember(t *testing.T) {
 	inCluster(t, "abcd", setup{blank: "d", tombstoneAge: 10 * time.Second}, func(t *testing.T, cl cluster) {
 		c, d := cl["c"], cl["d"]
 		cl.know("abc", "", "abc")

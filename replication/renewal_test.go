@@ -23,14 +23,14 @@ func withRenewalInFlight(t *testing.T, test func(t *testing.T, cl cluster)) {
 	})
 }
 
-func TestAReadRepairsFullDisksIfThatAddsNoData(t *testing.T) {
+func TestReadRepairsFullDisksIfThatAddsNoData(t *testing.T) {
 	withRenewalInFlight(t, func(t *testing.T, cl cluster) {
 		wantRead(t, cl["a"], replication.LevelQuorum, "new")
 		cl.wantHeld(t, "foo", "new", "ab")
 	})
 }
 
-func TestAFailedConditionCommitsTheCurrentRecordOnFullDisks(t *testing.T) {
+func TestFailedConditionCommitsTheCurrentRecordOnFullDisks(t *testing.T) {
 	withRenewalInFlight(t, func(t *testing.T, cl cluster) {
 		// The condition holds for the record of b, so that a read cannot decide it.
 		isOld := func(current replication.Meta) bool { return current.Version == at(-9) }

@@ -299,7 +299,7 @@ func TestRequestsFailWhenTheLastMemberIsRemovedMeanwhile(t *testing.T) {
 }
 
 // A replica makes no promises, so it stores a head that all members have rejected.
-func TestAReplicaWithARejectedHeadCanCommit(t *testing.T) {
+func TestReplicaWithARejectedHeadCanCommit(t *testing.T) {
 	for name, size := range map[string]int{"small": 1, "large": replication.LargeMessage} {
 		t.Run(name, func(t *testing.T) {
 			withReplicas(t, "abcx", "abc", setup{}, func(t *testing.T, cl cluster) {

@@ -48,7 +48,7 @@ func TestConcurrentReadsShareOneRequestToEachPeer(t *testing.T) {
 
 // The peers have answered the first round, but their replies are delayed. A write then completes without
 // this node, and a second read starts.
-func TestAReadDoesNotJoinARoundThatWasSent(t *testing.T) {
+func TestReadDoesNotJoinARoundThatWasSent(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		cl.put(t, "abc", record("k", "old", at(-9)))
@@ -106,7 +106,7 @@ func TestQuorumReadsAskTheNearestPeer(t *testing.T) {
 	}
 }
 
-func TestAnUpdatePreparesAtTheNearestMajority(t *testing.T) {
+func TestUpdatePreparesAtTheNearestMajority(t *testing.T) {
 	for near, far := range map[string]string{"b": "c", "c": "b"} {
 		runInCluster(t, near, "abc", setup{}, func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -128,7 +128,7 @@ func TestAnUpdatePreparesAtTheNearestMajority(t *testing.T) {
 	}
 }
 
-func TestAnUpdateAsksAllPeersOnceTheNearestAreLate(t *testing.T) {
+func TestUpdateAsksAllPeersOnceTheNearestAreLate(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].peers.set("bc", takes(2*time.Second))
 		began := time.Now()
@@ -139,7 +139,7 @@ func TestAnUpdateAsksAllPeersOnceTheNearestAreLate(t *testing.T) {
 	})
 }
 
-func TestAnUpdateLeasesASharedKeyOnAllMembers(t *testing.T) {
+func TestUpdateLeasesASharedKeyOnAllMembers(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["b"].mustPut(t, "k", "", replication.LevelAll)
 		cl.appendTo(t, "a", "1")
@@ -151,7 +151,7 @@ func TestAnUpdateLeasesASharedKeyOnAllMembers(t *testing.T) {
 }
 
 // The update finds the record on a and c, and learns from b's promise that b lacks it.
-func TestAFailedConditionCountsOnlyTheReplicasWithTheRecord(t *testing.T) {
+func TestFailedConditionCountsOnlyTheReplicasWithTheRecord(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "ac", record("k", "v", at(-9)))
 		cl.spoil("c", takes(time.Millisecond))
@@ -194,7 +194,7 @@ func (s slowPromises) PromiseAll(requests []replication.PromiseRequest) []replic
 }
 
 // The peers complete an update while its prepare message still waits for the coordinator's own store.
-func TestAQueuedPrepareLeavesNoLeaseBehind(t *testing.T) {
+func TestQueuedPrepareLeavesNoLeaseBehind(t *testing.T) {
 	with := setup{store: func(id string, s replication.Store, _ *version.Clock) replication.Store {
 		if id == "a" {
 			return slowPromises{s}

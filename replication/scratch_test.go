@@ -49,7 +49,7 @@ func (s *scratchStore) Writable() error {
 	return nil
 }
 
-func TestAStalledSnapshotReleasesAFullDisk(t *testing.T) {
+func TestStalledSnapshotReleasesAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := new(scratchStore)
 		store.Apply([]replication.Record{record("k", strings.Repeat("v", 5<<20), at(1))})

@@ -14,7 +14,7 @@ import (
 
 // The key may have been deleted and its tombstone collected on this node, in which case the peer is
 // wrong.
-func TestRecordThatIsMissingWithoutATraceIsNotCopied(t *testing.T) {
+func TestRecordMissingWithoutATombstoneIsReportedButNotCopied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl, logs := twins(t, "abc", 50)
 		a := cl["a"]
@@ -52,7 +52,7 @@ func TestRecordThatIsMissingWithoutATraceIsNotCopied(t *testing.T) {
 
 // If each of fifty nodes contacted every other, there would be 2,450 exchanges per round. Only the clock
 // measurements grow with the cluster: expiry needs those of a majority, about every seven seconds.
-func TestExchangesOfANodeDoNotGrowWithTheCluster(t *testing.T) {
+func TestExchangesPerNodeAreBoundedInLargeClusters(t *testing.T) {
 	for _, row := range []struct{ nodes, most, heard int }{
 		// most is the maximum number of exchanges that a node starts per minute, and heard the
 		// number of seconds within which it hears from all peers.

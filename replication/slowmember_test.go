@@ -72,7 +72,7 @@ func (request clientRequest) repeatFor(t *testing.T, n *node, d time.Duration) (
 	return longest
 }
 
-func TestAFrozenMemberDelaysARequestByOneGracePeriod(t *testing.T) {
+func TestFrozenMemberDelaysARequestByOneGracePeriod(t *testing.T) {
 	for name, request := range clientRequests {
 		for _, ids := range []string{"abc", "abcde"} {
 			for _, frozen := range []string{"b", "c"} { // the first is the nearest peer
@@ -106,7 +106,7 @@ func TestConsecutiveWritesShareTheWaitForAFrozenMember(t *testing.T) {
 	})
 }
 
-func TestTheDefaultLevelSkipsALaggingMemberUntilItRecovers(t *testing.T) {
+func TestDefaultLevelSkipsALaggingMemberUntilItRecovers(t *testing.T) {
 	for name, request := range clientRequests {
 		for cause, fault := range map[string]link{"starved": takes(70 * time.Millisecond), "lossy": losesEvery(3)} {
 			runInCluster(t, name+" "+cause, "abc", setup{}, func(t *testing.T, cl cluster) {
@@ -163,7 +163,7 @@ func TestWritesReachAMemberThatWarmsUpWithoutWaitingForIt(t *testing.T) {
 	}
 }
 
-func TestALaggingMemberServesTheMajorityWhenAnotherFails(t *testing.T) {
+func TestLaggingMemberServesTheMajorityWhenAnotherFails(t *testing.T) {
 	for name, request := range clientRequests {
 		for cause, fault := range map[string]link{"crash": refuses, "freeze": freezes} {
 			runInCluster(t, name+" "+cause, "abc", setup{}, func(t *testing.T, cl cluster) {
@@ -205,7 +205,7 @@ func TestWritesSkipASlowDiskUnlessItBlocksPurging(t *testing.T) {
 	}
 }
 
-func TestASkippedWriteThatTimesOutDoesNotMarkARespondingMemberDown(t *testing.T) {
+func TestSkippedWriteThatTimesOutDoesNotMarkARespondingMemberDown(t *testing.T) {
 	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		cl.spoil("c", freezes)
@@ -216,7 +216,7 @@ func TestASkippedWriteThatTimesOutDoesNotMarkARespondingMemberDown(t *testing.T)
 	})
 }
 
-func TestAReadWaitsOneGracePeriodForTheRepairOfAThirdCopy(t *testing.T) {
+func TestReadWaitsOneGracePeriodForTheRepairOfAThirdCopy(t *testing.T) {
 	inCluster(t, "abc", withSlowDisks("c", 800*time.Millisecond), func(t *testing.T, cl cluster) {
 		cl.put(t, "ab", record("foo", "new", at(-1)))
 		began := time.Now()
@@ -225,7 +225,7 @@ func TestAReadWaitsOneGracePeriodForTheRepairOfAThirdCopy(t *testing.T) {
 	})
 }
 
-func TestAClientReadsItsWriteOnANodeWithASlowDisk(t *testing.T) {
+func TestClientReadsItsWriteOnANodeWithASlowDisk(t *testing.T) {
 	for name, latency := range map[string]time.Duration{"put": 300 * time.Millisecond, "swap": 40 * time.Millisecond} {
 		runInCluster(t, name, "abc", withSlowDisks("a", latency), func(t *testing.T, cl cluster) {
 			a := cl["a"]
@@ -251,7 +251,7 @@ func TestFiveMembersDoNotWaitForTheCoordinatorsDisk(t *testing.T) {
 }
 
 // A further round would find the rival's record, and could not tell whether the update took effect.
-func TestAnUpdateWaitsForTheMemberThatDecidesItsOutcome(t *testing.T) {
+func TestUpdateWaitsForTheMemberThatDecidesItsOutcome(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.write = func(id string, records []replication.Record) []replication.Outcome {
@@ -278,7 +278,7 @@ func (s queueingStore) Apply(records []replication.Record) []replication.Outcome
 	return s.Store.Apply(records)
 }
 
-func TestAHealthyClusterStoresThreeCopies(t *testing.T) {
+func TestHealthyClusterStoresThreeCopies(t *testing.T) {
 	slowDisks := setup{store: func(id string, s replication.Store, _ *version.Clock) replication.Store {
 		return queueingStore{s, rand.New(rand.NewPCG(1, uint64(id[0])))}
 	}}

@@ -9,7 +9,7 @@ import (
 	"github.com/protocol7/snakes/replication/seen"
 )
 
-func TestAPullSendsATombstoneThatWasPurgedMeanwhile(t *testing.T) {
+func TestPullSendsATombstoneThatWasPurgedMeanwhile(t *testing.T) {
 	whileCollecting(t, "ab", func(t *testing.T, c *collecting) {
 		source := c.node.Replica
 		c.put(t, "a", record("k", "v", at(-10)))
@@ -28,7 +28,7 @@ func TestAPullSendsATombstoneThatWasPurgedMeanwhile(t *testing.T) {
 	})
 }
 
-func TestAPullDoesNotYieldWhileTombstonesFillTheMemory(t *testing.T) {
+func TestPullDoesNotYieldWhileTombstonesFillTheMemory(t *testing.T) {
 	const pageTime = time.Second
 	for limit, wantYields := range map[uint64]bool{0: false, 1: true} {
 		inCluster(t, "ab", setup{pageRecords: 10}, func(t *testing.T, cl cluster) {
@@ -53,7 +53,7 @@ func TestAPullDoesNotYieldWhileTombstonesFillTheMemory(t *testing.T) {
 	}
 }
 
-func TestAPullDoesNotYieldToTheRequestThatWaitsForIt(t *testing.T) {
+func TestPullDoesNotYieldToTheRequestThatWaitsForIt(t *testing.T) {
 	for name, request := range map[string]func(*node) error{
 		"backup": func(n *node) error {
 			backup, _, err := n.Backup(context.Background())
@@ -85,7 +85,7 @@ func TestAPullDoesNotYieldToTheRequestThatWaitsForIt(t *testing.T) {
 	}
 }
 
-func TestANewNodeActsOnAChangedViewWithoutPolling(t *testing.T) {
+func TestNewNodeActsOnAChangedViewWithoutPolling(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		cl.know("a", "b", "ab")
 		b := cl["b"]

@@ -102,7 +102,7 @@ func wantPulled(t testing.TB, s *replication.Syncer, want uint64) {
 	}
 }
 
-func TestNodeThatWasDownHasAllAfterOnePull(t *testing.T) {
+func TestSyncCatchesUpInOnePull(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, c := cl["a"], cl["c"]
 		a.put(t, 50, "early", "v")
@@ -126,7 +126,7 @@ func TestNodeThatWasDownHasAllAfterOnePull(t *testing.T) {
 	})
 }
 
-func TestNodesInStepPullNothing(t *testing.T) {
+func TestSyncPullsNothingFromEqualPeers(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].put(t, 100, "k", "v")
 		synctest.Wait()
@@ -142,7 +142,7 @@ func TestNodesInStepPullNothing(t *testing.T) {
 	})
 }
 
-func TestWritesOnTheirWayAreNotPulledButLostOnesAreSoon(t *testing.T) {
+func TestSyncPullsLostWritesButNotInFlightOnes(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, c := cl["a"], cl["c"]
 		s := c.syncer(t)
@@ -183,7 +183,7 @@ func TestWriteThatWasLostAmongManyIsPulledAfterTheGraceTime(t *testing.T) {
 	})
 }
 
-func TestMemberThatIsBackIsPulledFromAtOnce(t *testing.T) {
+func TestSyncPullsImmediatelyFromAReturningMember(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		b := cl["b"]
 		b.Syncer.Grace = time.Hour
@@ -242,7 +242,7 @@ func TestWritesDuringAPullBehindAndAheadOfItsPage(t *testing.T) {
 	})
 }
 
-func TestPullThatWasCutOffGoesOnWithWhatIsLeft(t *testing.T) {
+func TestSyncResumesAnInterruptedPull(t *testing.T) {
 	for name, cut := range map[string]func(a *node, t testing.TB) error{
 		"answer lost":    func(*node, testing.TB) error { return errRefused },
 		"peer restarted": func(a *node, t testing.TB) error { a.Close(); a.start(t); return nil },
@@ -330,7 +330,7 @@ func TestRecordLargerThanAPageIsPulled(t *testing.T) {
 	})
 }
 
-func TestNothingIsUnitedThatTheDiskDidNotTake(t *testing.T) {
+func TestSyncMergesNoDotsOfRejectedRecords(t *testing.T) {
 	for name, row := range map[string]struct {
 		fault    error
 		min, max int // pulls in the next minute; a full disk may recover, a failed one cannot
@@ -370,7 +370,7 @@ type badUnite struct{ replication.Store }
 
 func (badUnite) Unite(*seen.Set) error { return errors.New("input/output error") }
 
-func TestPullThatCouldNotBeUnitedCountsForNothing(t *testing.T) {
+func TestSyncIgnoresAPullWhoseSeenSetWasNotStored(t *testing.T) {
 	inCluster(t, "ab", setup{blank: "b", store: func(_ string, s replication.Store, _ *version.Clock) replication.Store { return badUnite{s} }}, func(t *testing.T, cl cluster) {
 		cl["a"].peers.set("b", refuses)
 		cl["a"].put(t, 1, "k", "old")
@@ -383,7 +383,7 @@ func TestPullThatCouldNotBeUnitedCountsForNothing(t *testing.T) {
 	})
 }
 
-func TestNonsenseEndsAPull(t *testing.T) {
+func TestSyncAbortsAPullOnAnInvalidResponse(t *testing.T) {
 	good := record("k", "v", at(1))
 	for name, answer := range map[string]struct {
 		pull replication.Pull
@@ -407,7 +407,7 @@ func TestNonsenseEndsAPull(t *testing.T) {
 	}
 }
 
-func TestPeerThatHangsDoesNotKeepOthersFromBeingPulled(t *testing.T) {
+func TestSyncIsNotBlockedByAHangingPeer(t *testing.T) {
 	for _, what := range []string{"open", "page"} {
 		runInCluster(t, what, "abc", setup{blank: "c"}, func(t *testing.T, cl cluster) {
 			a, c := cl["a"], cl["c"]
@@ -442,7 +442,7 @@ func TestPeerThatHangsDoesNotKeepOthersFromBeingPulled(t *testing.T) {
 	}
 }
 
-func TestSyncKeepsToItsLimitOfBytes(t *testing.T) {
+func TestSyncLimitThrottlesPulls(t *testing.T) {
 	inCluster(t, "ab", setup{pageBytes: 50_000, syncLimit: 100_000}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("b", refuses)
@@ -463,7 +463,7 @@ func TestSyncKeepsToItsLimitOfBytes(t *testing.T) {
 	})
 }
 
-func TestLimitDoesNotOutlastThePull(t *testing.T) {
+func TestSyncLimitDoesNotMakeAPullExpire(t *testing.T) {
 	inCluster(t, "ab", setup{syncLimit: 1000}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("b", refuses)
@@ -477,7 +477,7 @@ func TestLimitDoesNotOutlastThePull(t *testing.T) {
 	})
 }
 
-func TestClientsGoFirstButSyncKeepsATenth(t *testing.T) {
+func TestSyncYieldsToClientsButKeepsATenth(t *testing.T) {
 	const ms = time.Millisecond
 	always := func() bool { return true }
 	for name, row := range map[string]struct {
@@ -541,7 +541,7 @@ func TestCoordinatorIsBusyWhileAClientWaits(t *testing.T) {
 	})
 }
 
-func TestBlankNodeIsSyncedOncePulledFromAllLiveMembers(t *testing.T) {
+func TestEmptyNodeIsSyncedAfterPullingFromAllLiveMembers(t *testing.T) {
 	inCluster(t, "abcd", setup{blank: "d"}, func(t *testing.T, cl cluster) {
 		for _, n := range cl {
 			n.members.rosters("abc") // d is a learner
@@ -584,7 +584,7 @@ func TestBlankNodeIsSyncedOncePulledFromAllLiveMembers(t *testing.T) {
 	})
 }
 
-func TestBlankMemberWaitsForEnoughOthers(t *testing.T) {
+func TestEmptyMemberWaitsForEnoughPeers(t *testing.T) {
 	inCluster(t, "abc", setup{blank: "c"}, func(t *testing.T, cl cluster) {
 		cl.spoil("b", freezes)
 		s := cl["c"].syncer(t)
@@ -603,7 +603,7 @@ func TestBlankMemberWaitsForEnoughOthers(t *testing.T) {
 	})
 }
 
-func TestMemberWithItsDataAndNodeAloneAreSyncedFromTheStart(t *testing.T) {
+func TestSyncedAtStartupWithDataOrAsTheOnlyMember(t *testing.T) {
 	inCluster(t, "ab", setup{blank: "b"}, func(t *testing.T, cl cluster) {
 		cl["a"].members.synced("a", false)
 		if s := cl["a"].syncer(t); !settled(s) {
@@ -635,7 +635,7 @@ func settled(s *replication.Syncer) bool {
 	return s.Synced()
 }
 
-func TestPulledIsWhatAPeerHadSeenAndThisNodeHas(t *testing.T) {
+func TestPulledIsTheSeenSetOfAPeerOnceItsWritesArrived(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, b := cl["a"], cl["b"]
 		b.syncer(t)
@@ -670,7 +670,7 @@ func TestPulledIsWhatAPeerHadSeenAndThisNodeHas(t *testing.T) {
 
 // A report from an earlier generation does not show which records the peer has, so it must not make
 // a tombstone stable.
-func TestWhatAPeerHadBeforeItGaveUpItsDataIsNotRemembered(t *testing.T) {
+func TestPulledIgnoresEarlierGenerationsOfAPeer(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a, b := cl["a"], cl["b"]
 		a.peers.set("b", refuses)
@@ -694,7 +694,7 @@ func TestWhatAPeerHadBeforeItGaveUpItsDataIsNotRemembered(t *testing.T) {
 	})
 }
 
-func TestPeerThatIsNotSyncedCountsForNothing(t *testing.T) {
+func TestSyncIgnoresUnsyncedPeers(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a, b := cl["a"], cl["b"]
 		for _, n := range cl {
@@ -713,7 +713,7 @@ func TestPeerThatIsNotSyncedCountsForNothing(t *testing.T) {
 }
 
 // This happens if the peer's data is rolled back between an exchange and a pull.
-func TestPeerThatToldMoreThanItHasIsNotAskedInALoop(t *testing.T) {
+func TestSyncDoesNotLoopOnAPeerThatOverstatesItsData(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		b := cl["b"]
 		s := b.syncer(t)

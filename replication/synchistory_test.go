@@ -52,7 +52,7 @@ func wantSet(t testing.TB, what string, got, want *seen.Set) {
 
 // While a save waits for the disk, a peer reports that it has discarded its data. Earlier pulls
 // from that peer must not count afterwards.
-func TestSaveBringsNothingBackThatBecameVoidMeanwhile(t *testing.T) {
+func TestSyncHistorySaveDoesNotRestoreInvalidatedPulls(t *testing.T) {
 	var disk states
 	m := openMemory(t, &disk)
 	m.RecordPull("b", 0, dots(1, 5))
@@ -81,7 +81,7 @@ func TestSaveBringsNothingBackThatBecameVoidMeanwhile(t *testing.T) {
 	}
 }
 
-func TestMemoryIsSavedOnlyIfItChanged(t *testing.T) {
+func TestSyncHistoryIsSavedOnlyIfItChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var disk states
 		m := openMemory(t, &disk)
@@ -111,7 +111,7 @@ func TestMemoryIsSavedOnlyIfItChanged(t *testing.T) {
 	})
 }
 
-func TestWhatANodeLearnedLastIsKept(t *testing.T) {
+func TestSyncHistoryIsSavedOnShutdown(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a, b := cl["a"], cl["b"]
 		b.put(t, 3, "k", "v")
@@ -141,7 +141,7 @@ func union(sets ...*seen.Set) *seen.Set {
 
 // A pull counts only once it is saved. Otherwise a tombstone could be collected on the basis of a
 // pull that is forgotten in a crash.
-func TestMemoryIsWhatHappenedAndSurvivesCrashes(t *testing.T) {
+func TestSyncHistoryMatchesAModelAcrossCrashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var disk states
 		open := func() *replication.SyncHistory {
@@ -210,7 +210,7 @@ func TestMemoryIsWhatHappenedAndSurvivesCrashes(t *testing.T) {
 	})
 }
 
-func TestMemoryThatMakesNoSenseIsAnError(t *testing.T) {
+func TestSyncHistoryRejectsCorruptState(t *testing.T) {
 	var good states
 	m := openMemory(t, &good)
 	m.RecordPull("b", 0, dots(1, 5))
@@ -233,7 +233,7 @@ func TestMemoryThatMakesNoSenseIsAnError(t *testing.T) {
 
 // A node announces a higher generation only after it has discarded its data. A process that exits
 // before that still has the data, which must remain detectable as an old copy.
-func TestNextLifeBeginsOnlyWhenTheRestIsGone(t *testing.T) {
+func TestGenerationAdvancesOnlyAfterTheDataIsDiscarded(t *testing.T) {
 	var disk states
 	if err := openMemory(t, &disk).PrepareDiscard(); err != nil {
 		t.Fatal(err)
@@ -256,7 +256,7 @@ func TestNextLifeBeginsOnlyWhenTheRestIsGone(t *testing.T) {
 	}
 }
 
-func TestMemoryOfWhatWasCollectedIsDurableOrNotThere(t *testing.T) {
+func TestCollectedSetChangesOnlyOnceItIsDurable(t *testing.T) {
 	var state states
 	m := openMemory(t, &state)
 	one, two := seen.Of(at(1).Dot), seen.Of(at(1).Dot, at(2).Dot)

@@ -61,7 +61,7 @@ func during(t *testing.T, a *node, begin, end func()) map[string]time.Duration {
 	return took
 }
 
-func TestRequestsWaitForAMemberThatHasBegunToCount(t *testing.T) {
+func TestRequestsWaitForANewlyPromotedMember(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a, b := cl["a"], cl["b"]
 		a.members.rosters("a")
@@ -118,7 +118,7 @@ func TestNoRequestWaitsLongForAMember(t *testing.T) {
 }
 
 // The members may have agreed on something newer meanwhile, without the learner.
-func TestWhatALearnerTookIsOfferedAgainOnceItCounts(t *testing.T) {
+func TestWriteIsResentToAPromotedLearner(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		for _, n := range cl {
 			n.members.rosters("abc")
@@ -152,7 +152,7 @@ func TestWhatALearnerTookIsOfferedAgainOnceItCounts(t *testing.T) {
 }
 
 // A roster change must be noticed promptly whichever step of the Syncer it interrupts.
-func TestAPromotedLearnerCatchesUpPromptly(t *testing.T) {
+func TestPromotedLearnerCatchesUpPromptly(t *testing.T) {
 	for views := int64(1); views <= 40; views++ {
 		inCluster(t, "ab", setup{blank: "b"}, func(t *testing.T, cl cluster) {
 			a, b := cl["a"], cl["b"]

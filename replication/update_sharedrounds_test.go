@@ -89,7 +89,7 @@ func TestEachUpdateOfASharedRoundHasItsOwnOutcome(t *testing.T) {
 
 // Only a stores the result. The others have promised a rival, which reads the result from a and builds
 // on it. Calling the function again would apply it twice.
-func TestASharedUpdateThatARivalBuiltOnIsNotAppliedAgain(t *testing.T) {
+func TestSharedUpdateThatARivalBuiltOnIsNotAppliedAgain(t *testing.T) {
 	var isDone [3]atomic.Bool
 	rival := setup{store: func(id string, s replication.Store, _ *version.Clock) replication.Store {
 		return refusingStore{s, func(r replication.Record) {
@@ -111,7 +111,7 @@ func TestASharedUpdateThatARivalBuiltOnIsNotAppliedAgain(t *testing.T) {
 	})
 }
 
-func TestASharedUpdateDoesNotRenewAValueThatExpiresDuringItsPrepare(t *testing.T) {
+func TestSharedUpdateDoesNotRenewAValueThatExpiresDuringItsPrepare(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.putFor(t, "a", "k", "old", 10*time.Millisecond)
 		cl.spoil("bc", takes(30*time.Millisecond))
@@ -122,7 +122,7 @@ func TestASharedUpdateDoesNotRenewAValueThatExpiresDuringItsPrepare(t *testing.T
 }
 
 // The promises have expired when the machine resumes.
-func TestASharedUpdateWritesNothingAfterASuspendDuringItsPrepare(t *testing.T) {
+func TestSharedUpdateWritesNothingAfterASuspendDuringItsPrepare(t *testing.T) {
 	ahead := new(atomic.Int64)
 	inCluster(t, "abc", setup{jumps: ahead}, func(t *testing.T, cl cluster) {
 		cl["a"].peers.answered = func(string, string) { ahead.Store(int64(10 * time.Minute)) }
@@ -153,7 +153,7 @@ func TestWritesOfASharedRoundKeepTheirLevels(t *testing.T) {
 	})
 }
 
-func TestASharedRoundSendsOnlyTombstonesToAFullDisk(t *testing.T) {
+func TestSharedRoundSendsOnlyTombstonesToAFullDisk(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.changeMember("c", func(m *replication.Member) { m.Disk = replication.DiskFull })
@@ -175,7 +175,7 @@ func TestASharedRoundSendsOnlyTombstonesToAFullDisk(t *testing.T) {
 }
 
 // Only a has the value, as an old copy of a disk does after the others have collected its tombstone.
-func TestASharedUpdateUsesOnlyARecordThatAPromiseReports(t *testing.T) {
+func TestSharedUpdateUsesOnlyARecordThatAPromiseReports(t *testing.T) {
 	inCluster(t, "abc", withSlowDisks("a", 20*time.Millisecond), func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("k", "deleted long ago", at(-9)))
 		if _, err := cl["a"].appendDot(t, "k"); err != nil {
@@ -186,7 +186,7 @@ func TestASharedUpdateUsesOnlyARecordThatAPromiseReports(t *testing.T) {
 }
 
 // The second update has waited for the key, so a TTL that its first call computed would be too short.
-func TestAnAbandonedTrialIsNotWrittenAndAnOldOneIsRepeated(t *testing.T) {
+func TestAbandonedTrialIsNotWrittenAndAnOldOneIsRepeated(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.spoil("bc", takes(30*time.Millisecond))
 		abandoned := func() {
@@ -204,7 +204,7 @@ func TestAnAbandonedTrialIsNotWrittenAndAnOldOneIsRepeated(t *testing.T) {
 	})
 }
 
-func TestATrialIsNotWrittenAfterTheDeadlineOfItsRequest(t *testing.T) {
+func TestTrialIsNotWrittenAfterTheDeadlineOfItsRequest(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		_, err := cl["a"].PutIf(t.Context(), "k", nil, "", replication.LevelDefault, func(replication.Meta) bool {
 			time.Sleep(10 * time.Second) // fake time: the process is paused past the deadline
@@ -218,7 +218,7 @@ func TestATrialIsNotWrittenAfterTheDeadlineOfItsRequest(t *testing.T) {
 
 // The roster grows at each point between the promises and the record. The promises of a and b are then
 // no majority, so the update must not succeed without more.
-func TestASharedUpdateNoticesARosterChangeBetweenItsPhases(t *testing.T) {
+func TestSharedUpdateNoticesARosterChangeBetweenItsPhases(t *testing.T) {
 	for views := int64(1); ; views++ {
 		hasGrown := false
 		inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {

@@ -46,7 +46,7 @@ func TestDeleteWritesATombstoneWhetherOrNotThereIsAValue(t *testing.T) {
 }
 
 // However a peer misbehaves, the write loses only that peer's acknowledgement.
-func TestOneBadPeerCostsItsOwnAcknowledgementAlone(t *testing.T) {
+func TestWriteLosesOnlyTheAcknowledgementOfAFaultyPeer(t *testing.T) {
 	nonsense := func(outcomes ...replication.Outcome) func(cl cluster) {
 		return func(cl cluster) {
 			write := func(id string, records []replication.Record) []replication.Outcome {
@@ -139,7 +139,7 @@ func TestOneBadPeerCostsItsOwnAcknowledgementAlone(t *testing.T) {
 	}
 }
 
-func TestIsolatedNodeOfThreeRefuses(t *testing.T) {
+func TestIsolatedNodeRejectsQuorumRequests(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.live("bc", false)
@@ -157,7 +157,7 @@ func TestIsolatedNodeOfThreeRefuses(t *testing.T) {
 	})
 }
 
-func TestTooFewLiveMembersWriteNothingAnywhere(t *testing.T) {
+func TestWriteStoresNothingWithTooFewLiveMembers(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.live("c", false)
@@ -175,7 +175,7 @@ func TestTooFewLiveMembersWriteNothingAnywhere(t *testing.T) {
 	})
 }
 
-func TestOwnDiskIsOneReplicasDisk(t *testing.T) {
+func TestWriteSucceedsOnPeersDespiteAFullLocalDisk(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].store.FailWrites(fmt.Errorf("%w: 0 bytes left", replication.ErrDiskFull))
 		cl["a"].store.BeforeApply = func([]replication.Record) { time.Sleep(soon) }
@@ -205,7 +205,7 @@ func TestFullDiskOfASingleNodeHasWrittenNothing(t *testing.T) {
 }
 
 // The full disk may be the local one, which could not store data from the response.
-func TestCallThatEndsOnAFullDiskIsNoProofThatNothingWasWritten(t *testing.T) {
+func TestDiskFullAfterAPeerCallIsAnUnknownOutcome(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].store.FailWrites(replication.ErrDiskFull)
 		cl["a"].peers.lost = func(context.Context, string, string) error { // after the node took the write
@@ -219,7 +219,7 @@ func TestCallThatEndsOnAFullDiskIsNoProofThatNothingWasWritten(t *testing.T) {
 	})
 }
 
-func TestLatchedNodeCoordinatesNoWritesButReads(t *testing.T) {
+func TestReadOnlyNodeCoordinatesReadsButNoWrites(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "bar", at(-9)))
 		cl["a"].store.FailWrites(replication.ErrReadOnly)
@@ -236,7 +236,7 @@ func TestLatchedNodeCoordinatesNoWritesButReads(t *testing.T) {
 	})
 }
 
-func TestSlowOwnDiskHoldsUpTheDefaultLevelNoLongerThanAPeer(t *testing.T) {
+func TestSlowLocalDiskDelaysAWriteNoLongerThanASlowPeer(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl["a"].store.BeforeApply = func([]replication.Record) { time.Sleep(3 * time.Second) }
 		start := time.Now()
@@ -251,7 +251,7 @@ func TestSlowOwnDiskHoldsUpTheDefaultLevelNoLongerThanAPeer(t *testing.T) {
 func earlyAt(seconds int) version.Version { return at(seconds).Over(version.Version{}, true) }
 
 // Two of three replicas have newer versions, from a clock that is far ahead of the others.
-func TestSupersededWriteIsStampedAnewAboveWhatIsInTheWay(t *testing.T) {
+func TestSupersededWriteIsRestampedAboveTheNewerVersion(t *testing.T) {
 	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "old", earlyAt(3600)))
 		cl.put(t, "c", record("foo", "older", earlyAt(3000)))
@@ -271,7 +271,7 @@ func TestSupersededWriteIsStampedAnewAboveWhatIsInTheWay(t *testing.T) {
 }
 
 // The version is also above a record that only a slow replica has. The clock of a is behind.
-func TestAWriteIsAboveAllThatWasAcknowledgedBefore(t *testing.T) {
+func TestWriteIsStampedAboveAllAcknowledgedWrites(t *testing.T) {
 	inCluster(t, "abcde", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "older", at(3600)))
 		for _, id := range []string{"c", "d", "e"} { // as many as acknowledge a write
@@ -290,7 +290,7 @@ func TestAWriteIsAboveAllThatWasAcknowledgedBefore(t *testing.T) {
 }
 
 // This holds even if that reply is a slow acknowledgement.
-func TestTheSecondRoundBeginsWithTheLastAnswerThatItNeeds(t *testing.T) {
+func TestSecondRoundStartsAsSoonAsItIsDecided(t *testing.T) {
 	for name, test := range map[string]struct {
 		spoil func(cl cluster)
 		want  time.Duration // in all
@@ -311,7 +311,7 @@ func TestTheSecondRoundBeginsWithTheLastAnswerThatItNeeds(t *testing.T) {
 	}
 }
 
-func TestSupersededIsNotInTheWayOfALevelThatOthersMeet(t *testing.T) {
+func TestSupersededWriteIsNotRestampedIfOtherPeersMeetItsLevel(t *testing.T) {
 	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "newer", earlyAt(3600)))
 		receipt := cl["a"].mustPut(t, "foo", "new", replication.LevelQuorum)
@@ -321,7 +321,7 @@ func TestSupersededIsNotInTheWayOfALevelThatOthersMeet(t *testing.T) {
 	})
 }
 
-func TestSilentPeersDoNotKeepAWriteFromBeingStampedAnew(t *testing.T) {
+func TestSilentPeersDoNotDelayRestamping(t *testing.T) {
 	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "b", record("foo", "old", earlyAt(3600)))
 		cl.spoil("c", freezes)
@@ -339,7 +339,7 @@ func TestSilentPeersDoNotKeepAWriteFromBeingStampedAnew(t *testing.T) {
 	})
 }
 
-func TestSupersededCountsInTheSecondRoundWhichIsTheLast(t *testing.T) {
+func TestSupersededWriteIsRestampedOnlyOnce(t *testing.T) {
 	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 		// On b and c, another client is always ahead by more than the clocks follow.
 		for _, id := range []string{"b", "c"} {
@@ -358,7 +358,7 @@ func TestSupersededCountsInTheSecondRoundWhichIsTheLast(t *testing.T) {
 }
 
 // The second delivery fails on a full disk, but the first may have succeeded.
-func TestAWriteThatArrivedTwiceMayHaveBeenDone(t *testing.T) {
+func TestWriteDeliveredTwiceHasAnUnknownOutcome(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		for _, twice := range []bool{false, true} {
 			cl["a"].store.FailWrites(replication.ErrDiskFull)
@@ -375,7 +375,7 @@ func TestAWriteThatArrivedTwiceMayHaveBeenDone(t *testing.T) {
 	})
 }
 
-func TestSecondRoundDoesNotForgetThatTheFirstWasSent(t *testing.T) {
+func TestFailedSecondRoundHasAnUnknownOutcome(t *testing.T) {
 	inCluster(t, "a", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 		store := cl["a"].store
 		store.BeforeApply = func(records []replication.Record) {
@@ -392,7 +392,7 @@ func TestSecondRoundDoesNotForgetThatTheFirstWasSent(t *testing.T) {
 	})
 }
 
-func TestWriteIsStampedAboveTheOwnRecordWithoutMovingTheClock(t *testing.T) {
+func TestWriteIsStampedAboveTheLocalRecordWithoutMovingTheClock(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		cl.put(t, "a", record("foo", "old", at(3600)))
@@ -412,7 +412,7 @@ func TestWriteIsStampedAboveTheOwnRecordWithoutMovingTheClock(t *testing.T) {
 	})
 }
 
-func TestDamagedOwnRecordDoesNotKeepAWriteFromPassing(t *testing.T) {
+func TestWriteReplacesACorruptLocalRecord(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("foo", "old", at(-9)))
 		cl["a"].store.Damage("foo")
@@ -457,7 +457,7 @@ func TestLearnersReceiveWritesAndCountForNothing(t *testing.T) {
 	})
 }
 
-func TestRosterThatGrowsUnderWayRaisesTheNeed(t *testing.T) {
+func TestWriteFollowsARosterThatGrows(t *testing.T) {
 	grow := func(t *testing.T, level replication.Level, rosters ...string) (replication.Receipt, error) {
 		cl := newCluster(t, "abcde", setup{instantProbes: true})
 		a := cl["a"]
@@ -499,7 +499,7 @@ func TestRosterThatGrowsUnderWayRaisesTheNeed(t *testing.T) {
 	})
 }
 
-func TestASecondRoundHasNoMoreTime(t *testing.T) {
+func TestSecondRoundKeepsTheOriginalDeadline(t *testing.T) {
 	inCluster(t, "abc", setup{blindProbes: true}, func(t *testing.T, cl cluster) {
 		cl.put(t, "bc", record("foo", "newer", earlyAt(60)))
 		a := cl["a"]
@@ -513,7 +513,7 @@ func TestASecondRoundHasNoMoreTime(t *testing.T) {
 }
 
 // An acknowledgement stays with its member even if the indexes of the members change.
-func TestAnAcknowledgementIsOfTheMemberThatGaveIt(t *testing.T) {
+func TestAcknowledgementsSurviveReindexingOfMembers(t *testing.T) {
 	inCluster(t, "abcd", setup{}, func(t *testing.T, cl cluster) {
 		c := cl["c"]
 		c.members.rosters("bcd")
@@ -528,7 +528,7 @@ func TestAnAcknowledgementIsOfTheMemberThatGaveIt(t *testing.T) {
 	})
 }
 
-func TestWriteGoesOnWhenItsClientIsGone(t *testing.T) {
+func TestWriteContinuesAfterCancellation(t *testing.T) {
 	t.Run("in a shared round", func(t *testing.T) { testWriteGoesOnAfterCancel(t, time.Second/10, 0) })
 	t.Run("on its own", func(t *testing.T) { testWriteGoesOnAfterCancel(t, time.Second/3, 1) })
 }
@@ -549,7 +549,7 @@ func testWriteGoesOnAfterCancel(t *testing.T, after time.Duration, acks int) {
 	})
 }
 
-func TestClientThatIsGoneAtTheStartWritesNothing(t *testing.T) {
+func TestWriteWithACancelledContextStoresNothing(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -636,7 +636,7 @@ func TestJoiningNodeServesLevelOneFromItself(t *testing.T) {
 	})
 }
 
-func TestConfigReportsAllProblemsAtOnce(t *testing.T) {
+func TestConfigReportsAllProblems(t *testing.T) {
 	_, err := replication.New(replication.Config{SyncLimit: -1, TombstoneAge: 9})
 	for _, want := range []string{"Store", "State", "Members", "Peers", "Clock", "Origin", "SyncLimit -1", "TombstoneAge 9ns"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -645,7 +645,7 @@ func TestConfigReportsAllProblemsAtOnce(t *testing.T) {
 	}
 }
 
-func TestMemberThatComesBackUnderWayDoesNotFailTheWrite(t *testing.T) {
+func TestWriteSucceedsIfAMemberReturnsMidway(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.members.change(func(v *replication.View) { v.Members[2].Live = false })
@@ -690,7 +690,7 @@ func TestNoWriteIsStampedBeyondTheLastTimestamp(t *testing.T) {
 }
 
 // A call that never left this node implies nothing about the peer.
-func TestAWriteThatWasNotSentAccusesNobody(t *testing.T) {
+func TestUnsentWriteDoesNotMarkAPeerFailed(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("b", notSent)
@@ -707,7 +707,7 @@ func TestAWriteThatWasNotSentAccusesNobody(t *testing.T) {
 }
 
 // The peer is not at fault if this node had no memory for its response.
-func TestAnAnswerThatWasNotHeardAccusesNobody(t *testing.T) {
+func TestLocallyDroppedResponseDoesNotMarkAPeerFailed(t *testing.T) {
 	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.lost = func(_ context.Context, what, _ string) error {
@@ -725,7 +725,7 @@ func TestAnAnswerThatWasNotHeardAccusesNobody(t *testing.T) {
 
 // A call that is queued behind others is slow, but the peer is not silent as long as it responds to
 // them.
-func TestASlowAnswerOfANodeThatAnswersOthersAccusesNobody(t *testing.T) {
+func TestSlowCallDoesNotMarkAResponsivePeerFailed(t *testing.T) {
 	inCluster(t, "abc", setup{instantProbes: true}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("b", takes(1500*time.Millisecond))
@@ -747,7 +747,7 @@ func TestASlowAnswerOfANodeThatAnswersOthersAccusesNobody(t *testing.T) {
 }
 
 // After a process was paused, the queued replies and the timeout arrive at the same moment.
-func TestAnAnswerThatComesWithTheAccusationCounts(t *testing.T) {
+func TestResponseThatArrivesWithItsTimeoutCounts(t *testing.T) {
 	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
 		a := cl["a"]
 		a.peers.set("b", takes(1500*time.Millisecond))

@@ -43,9 +43,9 @@ func versionOf(i int) version.Version {
 	return v
 }
 
-// TestASnapshotIsWhatTheIndexWas holds several snapshots open, taken at different times, while
+// TestSnapshotIgnoresLaterChanges holds several snapshots open, taken at different times, while
 // records are written, deleted, dropped and written again.
-func TestASnapshotIsWhatTheIndexWas(t *testing.T) {
+func TestSnapshotIgnoresLaterChanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := New(0, func(key string) string { return key })
 		now := map[string]Entry{}
@@ -203,9 +203,9 @@ func checkLacking(t *rapid.T, x *Index, now map[string]Entry, first uint64) {
 	}
 }
 
-// TestAScanThatIsCutShortLeavesNoSnapshot checks that a scan closes its snapshot, for which every
+// TestScanThatIsCutShortLeavesNoSnapshot checks that a scan closes its snapshot, for which every
 // write would have to save entries.
-func TestAScanThatIsCutShortLeavesNoSnapshot(t *testing.T) {
+func TestScanThatIsCutShortLeavesNoSnapshot(t *testing.T) {
 	x := filled(1000)
 	for want := range x.Scan("key000500") {
 		x.Set(Entry{Key: want.Key, Meta: value(5000)})
@@ -216,9 +216,9 @@ func TestAScanThatIsCutShortLeavesNoSnapshot(t *testing.T) {
 	}
 }
 
-// TestRemovingKeepsNothingForSnapshots checks that removing a key copies nothing: a removed cell
+// TestRemoveCopiesNoCellsForSnapshots checks that removing a key copies nothing: a removed cell
 // does not change any more.
-func TestRemovingKeepsNothingForSnapshots(t *testing.T) {
+func TestRemoveCopiesNoCellsForSnapshots(t *testing.T) {
 	x := filled(0)
 	const n = 1000
 	for i := range n {
@@ -241,9 +241,9 @@ func TestRemovingKeepsNothingForSnapshots(t *testing.T) {
 	}
 }
 
-// TestTheRoomOfKeysThatAreGoneIsForNewOnes checks that the space of removed keys is reused, once no
+// TestIndexReusesTheCellsOfRemovedKeys checks that the space of removed keys is reused, once no
 // open snapshot needs it.
-func TestTheRoomOfKeysThatAreGoneIsForNewOnes(t *testing.T) {
+func TestIndexReusesTheCellsOfRemovedKeys(t *testing.T) {
 	x := filled(1000)
 	turn := func(from int) {
 		for i := from; i < from+1000; i++ {
@@ -273,7 +273,7 @@ func TestTheRoomOfKeysThatAreGoneIsForNewOnes(t *testing.T) {
 
 // The same must hold in the loading phase. A journal may add and remove more keys over time than
 // the index has space for.
-func TestTheRoomOfKeysThatAreGoneIsForNewOnesBeforeThereIsAnOrder(t *testing.T) {
+func TestIndexReusesCellsWhileLoading(t *testing.T) {
 	x := New(0, func(key string) string { return key })
 	x.Set(Entry{Key: "key0000", Meta: value(1)})
 	before := x.FreeBytes()
@@ -290,8 +290,8 @@ func TestTheRoomOfKeysThatAreGoneIsForNewOnesBeforeThereIsAnOrder(t *testing.T) 
 	}
 }
 
-// TestTheIndexStaysSmall measures the heap that the index takes besides the bytes of the keys.
-func TestTheIndexStaysSmall(t *testing.T) {
+// TestIndexStaysSmall measures the heap that the index takes besides the bytes of the keys.
+func TestIndexStaysSmall(t *testing.T) {
 	const keys, limit = 50_000, 90
 	heap := func() int {
 		var stats runtime.MemStats
@@ -308,9 +308,7 @@ func TestTheIndexStaysSmall(t *testing.T) {
 	}
 }
 
-// TestRoomEndsWhereCellsDo checks that each key takes some of the free space, and that Set panics
-// without any.
-func TestRoomEndsWhereCellsDo(t *testing.T) {
+func TestSetConsumesFreeBytesAndPanicsWithoutThem(t *testing.T) {
 	x := filled(1000)
 	before := x.FreeBytes()
 	if x.Set(Entry{Key: "foo", Meta: value(5000)}); x.FreeBytes() != before-int64(unitsFor(3)*unit) {
@@ -325,9 +323,9 @@ func TestRoomEndsWhereCellsDo(t *testing.T) {
 	x.Set(Entry{Key: "bar", Meta: value(5001)})
 }
 
-// TestACellFitsALineOfTheCache checks the size of a cell for common keys. It is most of the memory
+// TestCellFitsIntoACacheLine checks the size of a cell for common keys. It is most of the memory
 // that a key takes.
-func TestACellFitsALineOfTheCache(t *testing.T) {
+func TestCellFitsIntoACacheLine(t *testing.T) {
 	if got := unitsFor(17) * unit; got != 64 {
 		t.Errorf("got %d bytes for a key of 17, want 64", got)
 	}

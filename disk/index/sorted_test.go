@@ -7,9 +7,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestASortedListIsASortedSlice compares a list with a sorted slice, through splits, merges and
+// TestSortedListMatchesASortedSlice compares a list with a sorted slice, through splits, merges and
 // shared copies, none of which may change later.
-func TestASortedListIsASortedSlice(t *testing.T) {
+func TestSortedListMatchesASortedSlice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		follows := func(n int) func(int) bool { return func(m int) bool { return m < n } }
 		want := make([]int, 0, 3000)

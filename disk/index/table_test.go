@@ -11,9 +11,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestTheTableFindsWhatAMapWould compares a table with a Go map. It uses a few parts, which grow
+// TestTableMatchesAMap compares a table with a Go map. It uses a few parts, which grow
 // and shrink several times.
-func TestTheTableFindsWhatAMapWould(t *testing.T) {
+func TestTableMatchesAMap(t *testing.T) {
 	seed := newTable(nil).seed
 	var keys []string
 	for i := 0; len(keys) < 2000; i++ {
@@ -59,7 +59,7 @@ func TestTheTableFindsWhatAMapWould(t *testing.T) {
 }
 
 // Parts must shrink, and at no size may every addition and removal move the cells.
-func TestATableGivesUpRoomThatItDoesNotNeed(t *testing.T) {
+func TestTableShrinksWithoutThrashing(t *testing.T) {
 	const n = 100_000
 	table := newTable(new(slabs))
 	cells := make([]cellRef, n)
@@ -98,7 +98,7 @@ func TestATableGivesUpRoomThatItDoesNotNeed(t *testing.T) {
 }
 
 // The test puts all cells into one part, where most of them are displaced from their home slot.
-func TestCellsBehindOneThatIsRemovedAreStillFound(t *testing.T) {
+func TestTableFindsDisplacedCellsAfterARemoval(t *testing.T) {
 	table := newTable(new(slabs))
 	first, _, _ := table.hashKey("0")
 	want := map[string]cellRef{}

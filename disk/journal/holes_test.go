@@ -41,9 +41,9 @@ func sectors(t *testing.T) (Config, *memFiles, []string, []Position) {
 	return cfg, files, entries, at
 }
 
-// TestASectorThatCannotBeReadCostsTheFramesInIt checks that an unreadable page costs no other
+// TestUnreadableSectorLosesOnlyItsFrames checks that an unreadable page costs no other
 // frames, wherever it is, and that its segment is not written to any more.
-func TestASectorThatCannotBeReadCostsTheFramesInIt(t *testing.T) {
+func TestUnreadableSectorLosesOnlyItsFrames(t *testing.T) {
 	cfg, files, entries, at := sectors(t)
 	for _, segment := range []uint64{1, 2} {
 		for first := int64(pageSize); first < 4*pageSize; first += pageSize {
@@ -93,9 +93,9 @@ func TestASectorThatCannotBeReadCostsTheFramesInIt(t *testing.T) {
 	}
 }
 
-// TestAHeaderThatCannotBeRead checks that an unreadable header costs the entries of its segment,
+// TestUnreadableHeaderLosesOnlyItsSegment checks that an unreadable header costs the entries of its segment,
 // and nothing if the segment only waits to be removed.
-func TestAHeaderThatCannotBeRead(t *testing.T) {
+func TestUnreadableHeaderLosesOnlyItsSegment(t *testing.T) {
 	cfg, files, entries, at := sectors(t)
 	for from := range uint64(2) {
 		synctest.Test(t, func(t *testing.T) {
@@ -120,7 +120,7 @@ func TestAHeaderThatCannotBeRead(t *testing.T) {
 
 // Open retries for a while before it skips a part of a segment, and fails if the whole disk is
 // unreadable.
-func TestAReadOfTheJournalIsTriedAgain(t *testing.T) {
+func TestOpenRetriesFailedReads(t *testing.T) {
 	cfg, files, entries, _ := sectors(t)
 	synctest.Test(t, func(t *testing.T) {
 		began, failing := time.Now(), bad(segmentName(2), hole{0, pageSize}, syscall.EIO)

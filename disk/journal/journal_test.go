@@ -217,7 +217,7 @@ func filled(t testing.TB) (*memFiles, [][]string) {
 	return files, frames
 }
 
-func TestEntriesComeBackInOrderAndByPosition(t *testing.T) {
+func TestEntriesAreReadInOrderAndByPosition(t *testing.T) {
 	files, frames := filled(t)
 	want := slices.Concat(frames...)
 	for range 3 { // each Open continues where the one before ended
@@ -279,7 +279,7 @@ func TestNothingWaitsForASlowRead(t *testing.T) {
 	}
 }
 
-func TestReplayBeginsWhereItIsTold(t *testing.T) {
+func TestReplayStartsAtTheGivenSegment(t *testing.T) {
 	files, _ := filled(t)
 	_, all := open(t, files.clone(), 1)
 	for from := uint64(1); from < 9; from++ {
@@ -301,8 +301,8 @@ func TestReplayBeginsWhereItIsTold(t *testing.T) {
 	}
 }
 
-// TestACutAnywhereLosesOnlyWhatIsBehindIt cuts the last segment at each byte, as only damage can.
-func TestACutAnywhereLosesOnlyWhatIsBehindIt(t *testing.T) {
+// TestTruncatedSegmentLosesOnlyLaterEntries cuts the last segment at each byte, as only damage can.
+func TestTruncatedSegmentLosesOnlyLaterEntries(t *testing.T) {
 	files, frames := filled(t)
 	_, all := open(t, files.clone(), 1)
 	last := all.at[len(all.at)-1].Segment
@@ -342,8 +342,8 @@ func prefixOfFrames(entries []string, frames [][]string) bool {
 	return len(entries) == 0
 }
 
-// TestATornLastFrameIsNoDamage keeps only a beginning or only an end of the last frame.
-func TestATornLastFrameIsNoDamage(t *testing.T) {
+// TestTornLastFrameIsNotCorruption keeps only a beginning or only an end of the last frame.
+func TestTornLastFrameIsNotCorruption(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	mustAppend(t, j, "first")
@@ -370,9 +370,9 @@ func TestATornLastFrameIsNoDamage(t *testing.T) {
 	}
 }
 
-// TestAFlippedBitAnywhereIsToldAndCostsOneFrame flips a bit at each position. Damage to the very
+// TestFlippedBitIsReportedAndLosesOneFrame flips a bit at each position. Damage to the very
 // last frame is the one kind that goes unreported.
-func TestAFlippedBitAnywhereIsToldAndCostsOneFrame(t *testing.T) {
+func TestFlippedBitIsReportedAndLosesOneFrame(t *testing.T) {
 	files, frames := filled(t)
 	_, all := open(t, files.clone(), 1)
 	lastEntry := all.at[len(all.at)-1]
@@ -414,7 +414,7 @@ func withoutOneFrame(entries []string, frames [][]string) bool {
 	return false
 }
 
-func TestAMissingSegmentIsDamage(t *testing.T) {
+func TestMissingSegmentIsDamage(t *testing.T) {
 	files, frames := filled(t)
 	for _, file := range []string{segmentName(1), segmentName(2)} {
 		c := files.clone()
@@ -426,8 +426,8 @@ func TestAMissingSegmentIsDamage(t *testing.T) {
 	}
 }
 
-// TestOldBytesOfAUsedSegmentAreNoEntries fills segments that are made of spares.
-func TestOldBytesOfAUsedSegmentAreNoEntries(t *testing.T) {
+// TestReusedSegmentDoesNotReplayOldEntries fills segments that are made of spares.
+func TestReusedSegmentDoesNotReplayOldEntries(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	var want []string
@@ -456,7 +456,7 @@ func TestOldBytesOfAUsedSegmentAreNoEntries(t *testing.T) {
 	}
 }
 
-func TestRemoveIsOldestFirstAndKeepsTheCurrentOne(t *testing.T) {
+func TestRemoveDeletesOldestFirstAndKeepsTheCurrentSegment(t *testing.T) {
 	files, _ := filled(t)
 	j, got := open(t, files, 1)
 	_, current := j.Segments()
@@ -486,7 +486,7 @@ func TestRemoveIsOldestFirstAndKeepsTheCurrentOne(t *testing.T) {
 	}
 }
 
-func TestRotateDividesWhatCameBeforeFromWhatComesLater(t *testing.T) {
+func TestRotateStartsANewSegment(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	before := mustAppend(t, j, "before")
@@ -497,7 +497,7 @@ func TestRotateDividesWhatCameBeforeFromWhatComesLater(t *testing.T) {
 	}
 }
 
-func TestAnEntryLongerThanASegmentIsTaken(t *testing.T) {
+func TestAppendAcceptsAnEntryLongerThanASegment(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	long := strings.Repeat("long ", testSegment)
@@ -516,9 +516,9 @@ func TestAnEntryLongerThanASegmentIsTaken(t *testing.T) {
 	}
 }
 
-// TestALongEntryLeavesRoomForTheLast checks that AppendReserved works after an entry longer than a
+// TestAppendReservedWorksAfterALongEntry checks that AppendReserved works after an entry longer than a
 // segment, which takes the reserved bytes.
-func TestALongEntryLeavesRoomForTheLast(t *testing.T) {
+func TestAppendReservedWorksAfterALongEntry(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	files.on = func(op, file string) error {
@@ -536,7 +536,7 @@ func TestALongEntryLeavesRoomForTheLast(t *testing.T) {
 	}
 }
 
-func TestAWriteOrSyncErrorIsFinal(t *testing.T) {
+func TestWriteOrSyncErrorIsFinal(t *testing.T) {
 	for _, tc := range []struct {
 		op  string
 		err error
@@ -570,9 +570,9 @@ func TestAWriteOrSyncErrorIsFinal(t *testing.T) {
 	}
 }
 
-// TestANewLengthIsSyncedAsNamesAre checks that SyncNames follows when a file has grown, because
+// TestSyncNamesFollowsWhenAFileGrows checks that SyncNames follows when a file has grown, because
 // syncing the file alone may not make its length durable.
-func TestANewLengthIsSyncedAsNamesAre(t *testing.T) {
+func TestSyncNamesFollowsWhenAFileGrows(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	written := false
@@ -590,7 +590,7 @@ func TestANewLengthIsSyncedAsNamesAre(t *testing.T) {
 	}
 }
 
-func TestAFullDiskIsToldFromAFailureAndPasses(t *testing.T) {
+func TestAppendRecoversFromAFullDisk(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	var want []string
@@ -630,7 +630,7 @@ func TestAFullDiskIsToldFromAFailureAndPasses(t *testing.T) {
 }
 
 // The test blocks the first sync until all other writers have joined the next batch.
-func TestThoseWhoWaitShareASync(t *testing.T) {
+func TestWaitingAppendsShareASync(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	mustAppend(t, j, "x")
@@ -665,7 +665,7 @@ func TestThoseWhoWaitShareASync(t *testing.T) {
 	}
 }
 
-func TestAppendsSideBySideAreAllThereOnce(t *testing.T) {
+func TestConcurrentAppendsAreStoredExactlyOnce(t *testing.T) {
 	files := newFiles()
 	j, _ := open(t, files, 1)
 	var all sync.WaitGroup
@@ -724,7 +724,7 @@ func FuzzReplay(f *testing.F) {
 }
 
 // A sync of appended entries waits for everything that the disk has yet to write.
-func TestANewSegmentIsSyncedInShortParts(t *testing.T) {
+func TestNewSegmentIsSyncedInShortParts(t *testing.T) {
 	files := newFiles()
 	cfg := config(files)
 	cfg.SegmentBytes = 3*int64(len(blank)) + 1000
@@ -749,7 +749,7 @@ func TestANewSegmentIsSyncedInShortParts(t *testing.T) {
 }
 
 // Some file systems allocate space only at the sync, and some need new space even to overwrite.
-func TestADiskThatIsFullAtAnyStepOfABlankSegmentHasNotFailed(t *testing.T) {
+func TestPrepareRecoversFromAFullDiskAtAnyStep(t *testing.T) {
 	for step := range 4 { // the zeros and the header are each written and synced
 		files := newFiles()
 		j, _ := open(t, files, 1)

@@ -73,7 +73,7 @@ const (
 	vpn    = "wg0 10.9.0.1/24"
 )
 
-func TestTheAddressIsThatWhichOthersReach(t *testing.T) {
+func TestFindPicksAnAddressThatPeersCanReach(t *testing.T) {
 	for name, row := range map[string]struct {
 		interfaces []string
 		listens    string // "" means all addresses
@@ -119,7 +119,7 @@ func TestTheAddressIsThatWhichOthersReach(t *testing.T) {
 	}
 }
 
-func TestAConfiguredAddressTakesPrecedence(t *testing.T) {
+func TestConfiguredAddressTakesPrecedence(t *testing.T) {
 	here := machine{
 		[]string{lan, lo, docker, "tun0"},
 		map[string]string{"a": "127.0.1.1", "b": "192.0.2.7 2001:db8::7", "c": "2001:db8::8", "localhost": "::1 127.0.0.1"},
@@ -147,7 +147,7 @@ func TestAConfiguredAddressTakesPrecedence(t *testing.T) {
 }
 
 // A name server may be away for a while, and a tunnel may be created again.
-func TestThePreviousAddressIsKeptOnErrors(t *testing.T) {
+func TestPreviousAddressIsKeptOnErrors(t *testing.T) {
 	for advertise, was := range map[string]machine{
 		"b:9000":   {[]string{lan, lo}, map[string]string{"b": "10.1.0.1"}},
 		"wg0:9000": {[]string{lan, lo, vpn}, nil},
@@ -164,7 +164,7 @@ func TestThePreviousAddressIsKeptOnErrors(t *testing.T) {
 	}
 }
 
-func TestANewInterfaceIsNoticed(t *testing.T) {
+func TestNewInterfaceIsNoticed(t *testing.T) {
 	f := &Finder{Listening: netip.MustParseAddrPort("[::]:9000"), system: machine{interfaces: []string{lan, lo}}.system()}
 	if _, err := f.Find(t.Context(), netip.Addr{}, nil); err != nil || f.Changed() {
 		t.Fatalf("changed: %v, %v", f.Changed(), err)

@@ -284,7 +284,7 @@ func (w *world) differing() error {
 	return nil
 }
 
-func TestAMajorityAddsRemovesAndReplaces(t *testing.T) {
+func TestMajorityAddsRemovesAndReplaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := found(t, 3, seeded(1))
 		for _, c := range []roster.Change{{Add: id(4)}, {Remove: id(2)}, {Add: id(5), Remove: id(3)}} {
@@ -302,7 +302,7 @@ func TestAMajorityAddsRemovesAndReplaces(t *testing.T) {
 	})
 }
 
-func TestAMinorityChangesNothing(t *testing.T) {
+func TestMinorityChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := found(t, 4, seeded(2))
 		w.side = map[string]int{id(1): 1, id(2): 1, id(5): 1}
@@ -319,7 +319,7 @@ func TestAMinorityChangesNothing(t *testing.T) {
 	})
 }
 
-func TestANodeThatKnowsOfAChangeNeedsBothQuorums(t *testing.T) {
+func TestNodeThatKnowsOfAChangeNeedsBothQuorums(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := found(t, 3, seeded(3))
 		w.side = map[string]int{id(3): 1}
@@ -346,11 +346,11 @@ func TestANodeThatKnowsOfAChangeNeedsBothQuorums(t *testing.T) {
 	})
 }
 
-// TestRandomSplitsCrashesAndRivalsKeepOneChain checks invariants I7 and I8: nodes make random and
+// TestRostersFormOneChainUnderRandomFaults checks invariants I7 and I8: nodes make random and
 // competing proposals while messages are lost, the network is partitioned and nodes crash. The
 // rosters in force still form one chain, two sides of a partition never both find a quorum, and no
 // node forgets a removal, or a learner that was not removed.
-func TestRandomSplitsCrashesAndRivalsKeepOneChain(t *testing.T) {
+func TestRostersFormOneChainUnderRandomFaults(t *testing.T) {
 	inWorlds(t, func(t *testing.T, seed uint64) {
 		if err := runRandomWorld(t, seed, rule{}); err != nil {
 			t.Errorf("seed %d: %v", seed, err)

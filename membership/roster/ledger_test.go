@@ -73,7 +73,7 @@ func consent(l *roster.Ledger, m roster.Message) error {
 	return err
 }
 
-func TestALedgerVotesOnlyAsPaxosAllows(t *testing.T) {
+func TestLedgerVotesOnlyAsPaxosAllows(t *testing.T) {
 	base, before := founders(t)
 	next := with(t, base, roster.Change{Add: id(4)})
 	far := with(t, next, roster.Change{Add: id(5)})
@@ -118,7 +118,7 @@ func TestALedgerVotesOnlyAsPaxosAllows(t *testing.T) {
 	}
 }
 
-func TestKnowledgeOfMoreThanOneStepIsRefused(t *testing.T) {
+func TestLedgerRejectsAProposalThatIsNotOneStepAhead(t *testing.T) {
 	base, before := founders(t)
 	far := with(t, base, roster.Change{Add: id(4)}, roster.Change{Add: id(5)})
 	for name, accepted := range map[string]roster.Roster{"two steps": far, "no step": base, "a step back": before} {
@@ -147,7 +147,7 @@ func TestForcedRostersMergeByUnion(t *testing.T) {
 	}
 }
 
-func TestAProposerExceedsPromisesItHasObserved(t *testing.T) {
+func TestProposerExceedsPromisesItHasObserved(t *testing.T) {
 	_, base := founders(t)
 	change := roster.Change{Add: id(3)}
 	next := with(t, base, change)
@@ -174,7 +174,7 @@ func TestAProposerExceedsPromisesItHasObserved(t *testing.T) {
 
 // A ballot is unique only for one base. A member that gets a request about an older roster late may
 // answer positively with the same number.
-func TestAPromiseForAnOlderRosterDoesNotCount(t *testing.T) {
+func TestPromiseForAnOlderRosterDoesNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		base, before := founders(t)
 		next := with(t, base, roster.Change{Add: id(4)})
@@ -197,7 +197,7 @@ func TestAPromiseForAnOlderRosterDoesNotCount(t *testing.T) {
 }
 
 // A ballot that no other can exceed would prevent all changes for ever if it were promised.
-func TestAnAbsurdBallotStopsNoChange(t *testing.T) {
+func TestAbsurdBallotStopsNoChange(t *testing.T) {
 	_, base := founders(t)
 	for _, round := range []uint64{1<<64 - 1, 1 << 63, 1 << 62, 1 << 40} {
 		l, other := joined(t, id(1), &disk{}, base), joined(t, id(2), &disk{}, base)
@@ -222,9 +222,9 @@ func TestAnAbsurdBallotStopsNoChange(t *testing.T) {
 	}
 }
 
-// TestAChangeIsDurableBeforeItIsPublished makes all kinds of changes on a broken disk, on a
+// TestChangeIsDurableBeforeItIsPublished makes all kinds of changes on a broken disk, on a
 // working one, and without effect.
-func TestAChangeIsDurableBeforeItIsPublished(t *testing.T) {
+func TestChangeIsDurableBeforeItIsPublished(t *testing.T) {
 	base, _ := founders(t)
 	next := with(t, base, roster.Change{Add: id(4)})
 	errDisk := errors.New("disk is broken")
@@ -368,7 +368,7 @@ func TestProposedAndJoiningNodesAreLearners(t *testing.T) {
 }
 
 // A node with a failed disk still answers reads, and so must count quorums as the others do.
-func TestAProposalIsMergedEvenIfItsLearnerCannotBeSaved(t *testing.T) {
+func TestProposalIsMergedEvenIfItsLearnerCannotBeSaved(t *testing.T) {
 	base, _ := founders(t)
 	next := with(t, base, roster.Change{Add: id(4)})
 	var d disk

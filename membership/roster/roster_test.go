@@ -35,7 +35,7 @@ func TestMembersAreAddedAndNotRemoved(t *testing.T) {
 	}
 }
 
-func TestARemovedIDNeverReturns(t *testing.T) {
+func TestRemovedIDNeverReturns(t *testing.T) {
 	r := with(t, roster.New(id(1)), roster.Change{Add: id(2)}, roster.Change{Remove: id(2)})
 	for _, c := range []roster.Change{{Add: id(2)}, {Add: id(2), Remove: id(1)}, {Add: id(1)}, {Remove: id(2)}, {Remove: "x"}, {Add: id(9), Remove: id(9)}, {}} {
 		if next, err := r.With(c); !errors.Is(err, roster.ErrBadChange) {
@@ -72,7 +72,7 @@ func TestDifferentRostersHaveDifferentHashes(t *testing.T) {
 	}
 }
 
-func TestContainsIsTheOrderOfTheChain(t *testing.T) {
+func TestContainsFollowsTheOrderOfRosters(t *testing.T) {
 	first := roster.New(id(1))
 	second := with(t, first, roster.Change{Add: id(2)})
 	if !second.Contains(first) || first.Contains(second) || !first.Contains(first) {

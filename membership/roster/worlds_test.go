@@ -20,8 +20,8 @@ func inWorlds(t *testing.T, f func(t *testing.T, seed uint64)) {
 	}
 }
 
-// TestWrongRulesAreCaught checks that the test above would notice them.
-func TestWrongRulesAreCaught(t *testing.T) {
+// TestSimulationDetectsPlantedBugs checks that the test above would notice them.
+func TestSimulationDetectsPlantedBugs(t *testing.T) {
 	for name, c := range map[string]struct {
 		wrong rule
 		want  error

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-func TestFirstByteDecidesWhoseConnectionItIs(t *testing.T) {
+func TestFirstByteRoutesAConnection(t *testing.T) {
 	tr := listen(t, Config{})
 	tests := []struct {
 		say   string
@@ -81,7 +81,7 @@ func TestClaimedConnectionHasNoDeadlineLeft(t *testing.T) {
 	}
 }
 
-func TestIdleConnectionsBlockNobody(t *testing.T) {
+func TestIdleConnectionsDoNotBlockRequests(t *testing.T) {
 	t.Parallel()
 	tr := listen(t, Config{MaxUnclaimed: 32})
 	serve(t, tr, "here")
@@ -99,7 +99,7 @@ func TestIdleConnectionsBlockNobody(t *testing.T) {
 	}
 }
 
-func TestOldestUnclaimedConnectionGivesWay(t *testing.T) {
+func TestOldestUnclaimedConnectionIsEvicted(t *testing.T) {
 	t.Parallel()
 	for _, say := range []string{"", "G", "\xf4"} { // silent, or waiting for its consumer
 		tr := listen(t, Config{MaxUnclaimed: 2})
@@ -118,7 +118,7 @@ func TestOldestUnclaimedConnectionGivesWay(t *testing.T) {
 	}
 }
 
-func TestOldestHasItsGraceBeforeItGivesWay(t *testing.T) {
+func TestUnclaimedConnectionIsEvictedOnlyAfterItsGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := newUnclaimed(2)
 		ended := 0
@@ -166,7 +166,7 @@ func TestBurstOfClientsIsServedInFull(t *testing.T) {
 	}
 }
 
-func TestOfferEndsWithItsOwnerOrItsContext(t *testing.T) {
+func TestOfferReturnsWhenItsConsumerOrContextIsDone(t *testing.T) {
 	ends := map[string]func(*consumer, context.CancelFunc){
 		"owner":   func(o *consumer, _ context.CancelFunc) { o.end() },
 		"context": func(_ *consumer, cancel context.CancelFunc) { cancel() },
@@ -255,7 +255,7 @@ func TestConnectionsFromBeforeThePortIsClosedAreServed(t *testing.T) {
 	wantRead(t, waits, "answer")
 }
 
-func TestAcceptGoesOnAfterErrors(t *testing.T) {
+func TestAcceptContinuesAfterErrors(t *testing.T) {
 	tr := listen(t, Config{})
 	other, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
@@ -287,7 +287,7 @@ func TestAcceptGoesOnAfterErrors(t *testing.T) {
 	}
 }
 
-func TestPauseGrowsToOneSecond(t *testing.T) {
+func TestBackoffGrowsToOneSecond(t *testing.T) {
 	ended := make(chan struct{})
 	close(ended)
 	var p backoff
@@ -304,7 +304,7 @@ func TestPauseGrowsToOneSecond(t *testing.T) {
 	}
 }
 
-func TestConnectionGivesItsFirstByteOnce(t *testing.T) {
+func TestConnectionReplaysItsFirstByteOnce(t *testing.T) {
 	tr := listen(t, Config{})
 	readers := map[string]func(net.Conn) ([]byte, error){
 		"Read":    func(c net.Conn) ([]byte, error) { return io.ReadAll(struct{ io.Reader }{c}) },

@@ -82,7 +82,7 @@ func (b *testBacklog) drain(wantAdmitted, wantClosed []string) {
 	}
 }
 
-func TestALongWaitReversesTheBacklogAndShedsAbandonedConnections(t *testing.T) {
+func TestLongWaitReversesTheBacklogAndShedsAbandonedConnections(t *testing.T) {
 	for wait, want := range map[time.Duration][2][]string{
 		-time.Hour: {{"a", "left", "b"}, nil},
 		time.Hour:  {{"b", "a"}, {"left"}},
@@ -115,7 +115,7 @@ func TestUrgentConnectionsSkipTheBacklog(t *testing.T) {
 	b.drain([]string{"\xf4", "health", "client"}, nil)
 }
 
-func TestAFullBacklogShedsItsOldestConnectionAfterItsGrace(t *testing.T) {
+func TestFullBacklogShedsItsOldestConnectionAfterItsGrace(t *testing.T) {
 	b := newTestBacklog(t, 2)
 	b.connect("a")
 	b.connect("b")
@@ -127,7 +127,7 @@ func TestAFullBacklogShedsItsOldestConnectionAfterItsGrace(t *testing.T) {
 	b.drain([]string{"b", "c"}, []string{"a"})
 }
 
-func TestALateConnectionStartsABacklogThatDeliversTheNext(t *testing.T) {
+func TestLateConnectionStartsABacklogThatDeliversTheNext(t *testing.T) {
 	b := newTestBacklog(t, 0)
 	b.dial("late")
 	late, err := b.listener.AcceptTCP()
@@ -153,7 +153,7 @@ func TestALateConnectionStartsABacklogThatDeliversTheNext(t *testing.T) {
 	}
 }
 
-func TestAnAddressWithFewConnectionsPrecedesAFlood(t *testing.T) {
+func TestAddressWithFewConnectionsPrecedesAFlood(t *testing.T) {
 	b := newTestBacklog(t, 100)
 	flood := func() {
 		b.dialer.LocalAddr = nil

@@ -91,7 +91,7 @@ func TestMembersGossipWhereRequestsAreServed(t *testing.T) {
 	}
 }
 
-func TestShutdownOfGossipLeavesRequests(t *testing.T) {
+func TestGossipShutdownKeepsServingRequests(t *testing.T) {
 	t.Parallel()
 	tr := listen(t, Config{})
 	serve(t, tr, "here")
@@ -111,7 +111,7 @@ func TestShutdownOfGossipLeavesRequests(t *testing.T) {
 	wantAnswer(t, tr, "here")
 }
 
-func TestAClosedListenerLeavesGossipAndLaterConnectionsToTheNext(t *testing.T) {
+func TestClosedListenerLeavesGossipAndLaterConnectionsToTheNext(t *testing.T) {
 	a, b := listen(t, Config{}), listen(t, Config{})
 	first, second := gossip(t, a, "a", nil), gossip(t, b, "b", nil)
 	closing, next := a.Requests(), a.Requests()
@@ -137,7 +137,7 @@ func TestAClosedListenerLeavesGossipAndLaterConnectionsToTheNext(t *testing.T) {
 	eventually(t, "both know both", func() bool { return first.NumMembers() == 2 && second.NumMembers() == 2 })
 }
 
-func TestAllowCutsGossipBothWays(t *testing.T) {
+func TestAllowBlocksGossipInBothDirections(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	var cut []netip.AddrPort // guarded by mu
@@ -169,7 +169,7 @@ func TestAllowCutsGossipBothWays(t *testing.T) {
 	eventually(t, "a knows b again", func() bool { return first.NumMembers() == 2 })
 }
 
-func TestAllowLosesPacketsInEachDirection(t *testing.T) {
+func TestAllowDropsPacketsInBothDirections(t *testing.T) {
 	near, far := listen(t, Config{}), listen(t, Config{})
 	cut := far.Addr()
 	picky := listen(t, Config{Allow: func(remote netip.AddrPort) bool { return remote != cut }})
@@ -205,7 +205,7 @@ func TestStreamThatAllowRefusesIsClosed(t *testing.T) {
 	wantAnswer(t, tr, "here")
 }
 
-func TestGossipByteIsThatOfALabel(t *testing.T) {
+func TestGossipByteMatchesTheLabelHeaderOfMemberlist(t *testing.T) {
 	packet, err := memberlist.AddLabelHeaderToPacket([]byte("x"), "snakes")
 	if err != nil || packet[0] != gossipByte {
 		t.Errorf("got % x, %v; want it to begin with %x", packet, err, gossipByte)
@@ -275,7 +275,7 @@ func TestLargestPacketIsReceivedWhole(t *testing.T) {
 	}
 }
 
-func TestAdvertisedAddressIsTheGivenOrTheBoundOne(t *testing.T) {
+func TestFinalAdvertiseAddrPrefersTheConfiguredAddress(t *testing.T) {
 	tr, everywhere := listen(t, Config{}), listen(t, Config{Bind: "0.0.0.0:0"})
 	for _, test := range []struct {
 		of   *Transport

@@ -10,7 +10,7 @@ import (
 
 // Anybody can open streams, and memberlist reads them into memory before it knows whether the
 // sender has the key.
-func TestStreamsOfStrangersCostLittle(t *testing.T) {
+func TestUnauthenticatedStreamsUseBoundedMemory(t *testing.T) {
 	t.Parallel()
 	const places = 20
 	tr := listen(t, Config{MaxUnclaimed: places})

@@ -161,7 +161,7 @@ func TestPortZeroIsOnePortForTCPAndUDP(t *testing.T) {
 	}
 }
 
-func TestPortZeroTriesAgainWhileUDPIsTaken(t *testing.T) {
+func TestPortZeroRetriesWhileTheUDPPortIsInUse(t *testing.T) {
 	bind := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}
 	tries := 0
 	tcp, udp, err := listenBoth(bind, func(network string, addr *net.UDPAddr) (*net.UDPConn, error) {
@@ -185,7 +185,7 @@ func TestPortZeroTriesAgainWhileUDPIsTaken(t *testing.T) {
 	}
 }
 
-func TestTakenPortIsNamed(t *testing.T) {
+func TestListenErrorNamesThePortInUse(t *testing.T) {
 	take := map[string]func(addr string) (io.Closer, error){
 		"tcp": func(addr string) (io.Closer, error) { return net.Listen("tcp4", addr) },
 		"udp": func(addr string) (io.Closer, error) { return net.ListenPacket("udp4", addr) },
@@ -234,7 +234,7 @@ func TestBadConfigIsRefusedWithAllItsProblems(t *testing.T) {
 	}
 }
 
-func TestCloseEndsEverythingOnce(t *testing.T) {
+func TestCloseReleasesAllResourcesAndIsIdempotent(t *testing.T) {
 	existing := goleak.IgnoreCurrent()
 	tr := listen(t, Config{SniffTimeout: time.Hour})
 	silent := dial(t, tr, "")

@@ -49,7 +49,7 @@ func TestAddIsNotRepeated(t *testing.T) {
 }
 
 // A session reads its own addition, although the response has no ETag.
-func TestASessionReadsWhatItHasAddedTo(t *testing.T) {
+func TestSessionReadsItsOwnAdd(t *testing.T) {
 	var seen string
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		seen = r.URL.Query().Get("seen")

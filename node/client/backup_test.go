@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-func TestBackupIsAStreamFromTheNextServerThatAnswers(t *testing.T) {
+func TestBackupStreamsFromTheFirstAvailableServer(t *testing.T) {
 	large := strings.Repeat("backup", 1<<20)
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet || r.RequestURI != "/-/backup" {
@@ -41,7 +41,7 @@ func TestBackupIsAStreamFromTheNextServerThatAnswers(t *testing.T) {
 	}
 }
 
-func TestBackupThatIsRefusedOrOfSomethingElseIsAnError(t *testing.T) {
+func TestBackupReturnsErrorsOfServers(t *testing.T) {
 	refused := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		problem(w, http.StatusServiceUnavailable, `{"type":"urn:snakes:error:quorum","title":"Quorum not met","detail":"Two are away.","node":"a","request_id":"r"}`)
 	})
@@ -114,7 +114,7 @@ func TestRestoreSendsNoHalfBackupToTheNextServer(t *testing.T) {
 	}
 }
 
-func TestRestoreGoesToTheNextServerIfOneIsNotReady(t *testing.T) {
+func TestRestoreFailsOverFromAServerThatIsNotReady(t *testing.T) {
 	stops := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		problem(w, http.StatusServiceUnavailable, `{"type":"urn:snakes:error:not-ready","title":"Node is stopping","detail":"Ask another.","node":"a","request_id":"r"}`)
 	})
@@ -135,7 +135,7 @@ func TestRestoreGoesToTheNextServerIfOneIsNotReady(t *testing.T) {
 	}
 }
 
-func TestRestoreThatIsRefusedSendsNothing(t *testing.T) {
+func TestRestoreSendsNoBodyIfRejected(t *testing.T) {
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		problem(w, http.StatusForbidden, `{"type":"urn:snakes:error:forbidden","title":"Forbidden","detail":"No.","node":"a","request_id":"r"}`)
 	})

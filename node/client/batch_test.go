@@ -49,7 +49,7 @@ func (s *batchServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, "[%s]", strings.Join(answers, ","))
 }
 
-func TestABatchHasWhatTheCallsAloneHave(t *testing.T) {
+func TestBatchResultsMatchSingleCalls(t *testing.T) {
 	s := &batchServer{answer: map[string]string{
 		"text": `{"status":200,"type":"a/b","value":"some value"}`, "bytes": `{"status":200,"base64":"AP8="}`,
 		"none": `{"status":404,"error":{"type":"urn:snakes:error:not-found","title":"Not found"}}`,
@@ -98,7 +98,7 @@ func TestABatchHasWhatTheCallsAloneHave(t *testing.T) {
 }
 
 // Operations that a node skipped are executed later, in their original order.
-func TestWhatIsLeftOfABatchIsDone(t *testing.T) {
+func TestBatchRetriesSkippedOperationsInOrder(t *testing.T) {
 	const late = `{"status":503,"error":{"type":"urn:snakes:error:overloaded","written":false}}`
 	const full = `{"status":413,"error":{"type":"urn:snakes:error:too-large"}}`
 	first := &batchServer{answer: map[string]string{"b": late, "c": late, "full": full}}
@@ -122,7 +122,7 @@ func TestWhatIsLeftOfABatchIsDone(t *testing.T) {
 	}
 }
 
-func TestManyOperationsGoOutInSeveralBatches(t *testing.T) {
+func TestBatchSplitsManyOperations(t *testing.T) {
 	var sizes []int
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		var lines []json.RawMessage
@@ -144,7 +144,7 @@ func TestManyOperationsGoOutInSeveralBatches(t *testing.T) {
 	}
 }
 
-func TestANodeThatKnowsNoBatchesIsAskedOneByOne(t *testing.T) {
+func TestBatchFallsBackToSingleRequests(t *testing.T) {
 	for _, status := range []int{403, 404} {
 		url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost {
@@ -160,7 +160,7 @@ func TestANodeThatKnowsNoBatchesIsAskedOneByOne(t *testing.T) {
 	}
 }
 
-func TestTheLargestValueDoesNotLimitAnswersOfMany(t *testing.T) {
+func TestMaxValueAppliesToEachValueOfABatchOrPage(t *testing.T) {
 	const values = `"value":"0123456789"`
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {
@@ -180,7 +180,7 @@ func TestTheLargestValueDoesNotLimitAnswersOfMany(t *testing.T) {
 }
 
 // A batch that an overloaded node rejects fails over to the next server, if there is one.
-func TestABatchThatANodeHasNoRoomForGoesToTheNext(t *testing.T) {
+func TestBatchFailsOverFromAnOverloadedNode(t *testing.T) {
 	full := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Snakes-Node", "full")
 		problem(w, http.StatusServiceUnavailable, `{"type":"urn:snakes:error:overloaded","written":false}`)

@@ -105,7 +105,7 @@ func isWrite(verb string) bool { return verb == "put" || verb == "delete" }
 // seen is a request that a server received.
 type seen struct{ Method, Target, ContentType, Body string }
 
-func TestRequestsAreThoseOfTheAPI(t *testing.T) {
+func TestRequestsMatchTheHTTPAPI(t *testing.T) {
 	var got seen
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -145,7 +145,7 @@ func TestRequestsAreThoseOfTheAPI(t *testing.T) {
 	}
 }
 
-func TestAServerMayBeAnIPv6AddressWithoutBrackets(t *testing.T) {
+func TestServerMayBeAnIPv6AddressWithoutBrackets(t *testing.T) {
 	for server, want := range map[string]string{
 		"fd77::1": "http://[fd77::1]:9000", "[fd77::1]": "http://[fd77::1]:9000", "[fd77::1]:9001": "http://[fd77::1]:9001",
 	} {
@@ -198,7 +198,7 @@ func TestServersAreURLsOrHostAndPort(t *testing.T) {
 	}
 }
 
-func TestValueAndReceiptAreWhatTheAnswerSays(t *testing.T) {
+func TestGetParsesValueAndReceipt(t *testing.T) {
 	bytes := "\x00\xff any \r\n bytes"
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -221,7 +221,7 @@ func TestValueAndReceiptAreWhatTheAnswerSays(t *testing.T) {
 	}
 }
 
-func TestReceiptOfNonsenseHeadersIsZero(t *testing.T) {
+func TestReceiptIgnoresInvalidHeaders(t *testing.T) {
 	for _, acks := range []string{"", "/", "x/y", "2", "2/", "; missing=a", "2/x; missing=a"} {
 		url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Snakes-Acks", acks)
@@ -267,7 +267,7 @@ func TestMembersAndInspectDecodeTheAPI(t *testing.T) {
 	}
 }
 
-func TestEveryCallGoesToTheNextServerWhenOneDoesNotAnswer(t *testing.T) {
+func TestEveryCallFailsOverFromAnUnreachableServer(t *testing.T) {
 	alive := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); r.Method == http.MethodPut && string(body) != "bar" {
 			t.Errorf("the second server got the body %q, want all of it", body)
@@ -277,7 +277,7 @@ func TestEveryCallGoesToTheNextServerWhenOneDoesNotAnswer(t *testing.T) {
 	for name, dead := range map[string]string{"refused": refusing(t), "hung up": hangingUp(t)} {
 		for verb, call := range calls {
 			if name == "hung up" && isWrite(verb) {
-				continue // see TestAWriteWhoseResponseWasLostIsNotRepeated
+				continue // see TestWriteWhoseResponseWasLostIsNotRepeated
 			}
 			if err := call(t.Context(), newClient(t, dead, dead, alive), "foo"); err != nil {
 				t.Errorf("%s, first server %s: %v", verb, name, err)
@@ -286,7 +286,7 @@ func TestEveryCallGoesToTheNextServerWhenOneDoesNotAnswer(t *testing.T) {
 	}
 }
 
-func TestServerThatAnsweredIsAskedFirst(t *testing.T) {
+func TestClientPrefersTheLastWorkingServer(t *testing.T) {
 	var dead atomic.Int64
 	first := serve(t, func(http.ResponseWriter, *http.Request) {
 		dead.Add(1)
@@ -306,7 +306,7 @@ func TestServerThatAnsweredIsAskedFirst(t *testing.T) {
 
 // A node that is busy, or to which many clients reconnect, completes the handshake late. A hung
 // node never completes it.
-func TestOnlyServerMayTakeItsTimeToShakeHands(t *testing.T) {
+func TestHandshakeMayBeSlowOnTheOnlyServer(t *testing.T) {
 	t.Parallel()
 	start := func(delay time.Duration) *httptest.Server {
 		server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -371,7 +371,7 @@ func TestOnlyReadsAreRepeatedWhenAReusedConnectionBreaks(t *testing.T) {
 	}
 }
 
-func TestAnAnswerIsFinal(t *testing.T) {
+func TestFinalResponsesCauseNoFailover(t *testing.T) {
 	other := serve(t, func(w http.ResponseWriter, r *http.Request) { t.Error("the second server was asked") })
 	for name, h := range map[string]http.HandlerFunc{
 		"problem":  func(w http.ResponseWriter, r *http.Request) { problem(w, 507, `{"type":"urn:snakes:error:disk-full"}`) },
@@ -388,7 +388,7 @@ func TestAnAnswerIsFinal(t *testing.T) {
 // The client fails over from a node that is stopping, joining or lacks a quorum, and from a gateway
 // without a backend. A write that may have been applied is never retried. If no server succeeds, a
 // node's error takes precedence over a gateway's, and the first node's over later ones.
-func TestTheNextServerIsAskedWhereItMayDoBetter(t *testing.T) {
+func TestFailoverFollowsRetryableErrors(t *testing.T) {
 	says := func(text string) string {
 		return serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 503, `{"type":"urn:snakes:error:`+text+`}`) })
 	}
@@ -441,7 +441,7 @@ func TestTheNextServerIsAskedWhereItMayDoBetter(t *testing.T) {
 	}
 }
 
-func TestNobodyAnswersNamesAllCauses(t *testing.T) {
+func TestErrUnreachableNamesEveryServerWithoutPasswords(t *testing.T) {
 	one, two := refusing(t), hangingUp(t)
 	secret := strings.Replace(two, "http://", "http://user:password@", 1)
 	_, err := newClient(t, one, secret).Put(t.Context(), "foo", client.Value{}, client.Default)
@@ -458,7 +458,7 @@ func TestNobodyAnswersNamesAllCauses(t *testing.T) {
 	}
 }
 
-func TestCallsEndWithTheirContext(t *testing.T) {
+func TestCallsReturnWhenTheirContextIsDone(t *testing.T) {
 	release := make(chan struct{})
 	silent := serve(t, func(http.ResponseWriter, *http.Request) { <-release })
 	t.Cleanup(func() { close(release) }) // before the server closes, which waits for its requests
@@ -480,7 +480,7 @@ func TestCallsEndWithTheirContext(t *testing.T) {
 	}
 }
 
-func TestValuesAreReadUpToTheLimit(t *testing.T) {
+func TestGetEnforcesMaxValue(t *testing.T) {
 	data := bytes.Repeat([]byte("x"), 100)
 	endless := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		for r.Context().Err() == nil {
@@ -502,7 +502,7 @@ func TestValuesAreReadUpToTheLimit(t *testing.T) {
 	}
 }
 
-func TestALargeValueIsSentOnlyToAServerThatWantsIt(t *testing.T) {
+func TestPutOfALargeValueWaitsForContinue(t *testing.T) {
 	unwanted := make(chan int64, 1)
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		conn, buffered, err := http.NewResponseController(w).Hijack() // the body is neither requested nor discarded
@@ -524,7 +524,7 @@ func TestALargeValueIsSentOnlyToAServerThatWantsIt(t *testing.T) {
 	}
 }
 
-func TestOwnHTTPClientIsUsedAndLeftAsItIs(t *testing.T) {
+func TestCustomHTTPClientIsUsedUnmodified(t *testing.T) {
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Through")) })
 	own := &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())

@@ -16,7 +16,7 @@ func answerProblem(w http.ResponseWriter, status int, code string) {
 	problem(w, status, `{"type":"urn:snakes:error:`+code+`"}`)
 }
 
-func TestConditionsAreThoseOfHTTP(t *testing.T) {
+func TestConditionsBecomeHTTPHeaders(t *testing.T) {
 	var got http.Header
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		got = r.Header

@@ -8,7 +8,7 @@ import (
 )
 
 // Picking a delete deletes the key, on the condition that its values have not changed.
-func TestToPickADeleteDeletesTheKey(t *testing.T) {
+func TestPickOfADeleteDeletesTheKey(t *testing.T) {
 	var got *http.Request
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodGet {

@@ -14,7 +14,7 @@ const (
 	usualPage = `{"keys":[` + textKey + `,` + binaryKey + `,{"key":"c","value":""},{"key":"d"}],"folders":["e/"],"next":"e/"}` + "\n"
 )
 
-func TestKeyDecoderHandlesWhatNodesSend(t *testing.T) {
+func TestKeyDecoderUsesTheFastPathForUsualResponses(t *testing.T) {
 	var d keyDecoder
 	if _, ok := d.decodePage([]byte(usualPage)); !ok {
 		t.Error("a page needs the slow path")

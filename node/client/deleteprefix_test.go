@@ -16,7 +16,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-func TestDeletePrefixGoesOnUntilNothingIsLeft(t *testing.T) {
+func TestDeletePrefixFollowsItsMarker(t *testing.T) {
 	answers := map[string]string{
 		"/-/keys?limit=1&prefix=a":       `{"deleted":1,"marker":"a1,m"}`,
 		"/-/keys?marker=a1%2Cm&prefix=a": `{"deleted":20,"marker":"a3,m"}`,

@@ -13,7 +13,7 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-func TestTextsAreSpelledAsKeys(t *testing.T) {
+func TestEncodeKeyAndKeyOfEscapeText(t *testing.T) {
 	for text, want := range map[string]string{
 		"foo": "foo", "user/ann@example.com": "user/ann@example.com", "Jörg B.": "J%C3%B6rg%20B.", "a+b=c": "a%2Bb%3Dc", "50%": "50%25", "~a_b:c-d": "~a_b:c-d",
 	} {
@@ -32,7 +32,7 @@ func TestTextsAreSpelledAsKeys(t *testing.T) {
 }
 
 // Different user names never share a key, and never collide with the key of anything else.
-func TestEveryTextIsAPartOfItsOwn(t *testing.T) {
+func TestKeyOfRoundTripsThroughPartsOf(t *testing.T) {
 	part := rapid.OneOf(rapid.StringMatching(`[./%2EF5a-]{1,4}`), rapid.StringN(1, 8, -1), rapid.Map(rapid.SliceOfN(rapid.Byte(), 1, 8), func(b []byte) string { return string(b) }))
 	rapid.Check(t, func(t *rapid.T) {
 		parts := append([]string{"user"}, rapid.SliceOfN(part, 1, 3).Draw(t, "parts")...)
@@ -47,7 +47,7 @@ func TestEveryTextIsAPartOfItsOwn(t *testing.T) {
 }
 
 // An invalid key is never sent, because a server could interpret it as another path.
-func TestNoKeyAsksForSomethingElse(t *testing.T) {
+func TestInvalidKeysAreNeverSent(t *testing.T) {
 	asked := ""
 	c := configured(t, client.Config{HTTPClient: &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
 		asked = r.URL.RequestURI()

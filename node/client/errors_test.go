@@ -53,7 +53,7 @@ func TestProblemsAreDecoded(t *testing.T) {
 	}
 }
 
-func TestReceiptComesWithErrorAnswers(t *testing.T) {
+func TestReceiptIsReturnedWithErrors(t *testing.T) {
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Snakes-Acks", "1/3; missing=b,c")
 		problem(w, 503, `{"type":"urn:snakes:error:quorum"}`)
@@ -66,7 +66,7 @@ func TestReceiptComesWithErrorAnswers(t *testing.T) {
 	}
 }
 
-func TestCodesAreSentinels(t *testing.T) {
+func TestErrorCodesMatchSentinelErrors(t *testing.T) {
 	all := []error{
 		client.ErrBadRequest, client.ErrNotFound, client.ErrPrecondition, client.ErrTooLarge, client.ErrQuorum,
 		client.ErrNotReady, client.ErrDiskFull, client.ErrUnreachable, client.ErrNotSnakes,
@@ -109,7 +109,7 @@ func TestCodesAreSentinels(t *testing.T) {
 	}
 }
 
-func TestNonsenseAnswersAreNoValuesAndNoSentinels(t *testing.T) {
+func TestInvalidResponsesReturnErrNotSnakes(t *testing.T) {
 	typed := func(status int, contentType, body string) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", contentType)
@@ -140,7 +140,7 @@ func TestNonsenseAnswersAreNoValuesAndNoSentinels(t *testing.T) {
 	}
 }
 
-func TestAnyWebServerIsNoNode(t *testing.T) {
+func TestOtherWebServersReturnErrNotSnakes(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(accept))
 	t.Cleanup(s.Close)
 	c := newClient(t, s.URL)
@@ -155,7 +155,7 @@ func TestAnyWebServerIsNoNode(t *testing.T) {
 }
 
 // A node with TLS responds to plain HTTP like any net/http server.
-func TestAServerWithTLSIsNotSaidToBeNoNode(t *testing.T) {
+func TestPlainHTTPToATLSServerSuggestsHTTPS(t *testing.T) {
 	s := httptest.NewTLSServer(http.HandlerFunc(accept))
 	t.Cleanup(s.Close)
 	_, err := newClient(t, "http://"+s.Listener.Addr().String()).Members(t.Context())
@@ -164,7 +164,7 @@ func TestAServerWithTLSIsNotSaidToBeNoNode(t *testing.T) {
 	}
 }
 
-func TestMembersThatAreNoJSONAreNonsense(t *testing.T) {
+func TestMembersRejectsInvalidJSON(t *testing.T) {
 	for _, body := range []string{"", "<html>", "[]", `{"known":"three"}`, `{"known":3`} {
 		c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, body) }))
 		members, err := c.Members(t.Context())
@@ -174,7 +174,7 @@ func TestMembersThatAreNoJSONAreNonsense(t *testing.T) {
 	}
 }
 
-func TestErrorTextsControlNoTerminal(t *testing.T) {
+func TestErrorsContainNoControlCharacters(t *testing.T) {
 	e := getError(t, func(w http.ResponseWriter, r *http.Request) {
 		problem(w, 500, `{"type":"urn:snakes:error:internal","title":"\u001b[2J","detail":"a\nb\u0007\u202ec","node":"n\r"}`)
 	})
@@ -211,7 +211,7 @@ func TestErrorsNameTheProxy(t *testing.T) {
 	}
 }
 
-func TestATokenMayHaveALineEndBehindIt(t *testing.T) {
+func TestTokenMayEndWithANewline(t *testing.T) {
 	server := serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		if got := r.Header.Get("Authorization"); got != "Bearer a-token-from-a-file" {
 			t.Errorf("got %q", got)

@@ -42,7 +42,7 @@ func TestReadsLeaveFrozenServers(t *testing.T) {
 	}
 }
 
-func TestAWriteStaysWithAServerThatMayHaveIt(t *testing.T) {
+func TestWriteStaysWithAServerThatMayHaveIt(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32
 	c := newClient(t, frozen(t), serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -70,7 +70,7 @@ func TestConnectKeepsTheFirstWriteFromAFrozenServer(t *testing.T) {
 }
 
 // A rejection would tell the caller that nothing was written.
-func TestAnAmbiguousIncrementIsNotReportedAsARejection(t *testing.T) {
+func TestAmbiguousIncrementIsNotReportedAsARejection(t *testing.T) {
 	notReady := serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 503, `{"type":"urn:snakes:error:not-ready"}`) })
 	_, _, err := newClient(t, notReady, hangingUp(t)).Add(t.Context(), "foo", 1, 0, client.Default)
 	if !errors.Is(err, client.ErrUnreachable) || !strings.Contains(err.Error(), "may have been executed") {
@@ -93,7 +93,7 @@ func halfResponse(t *testing.T, status int, next func(*http.Request)) string {
 
 func hangUp(*http.Request) { panic(http.ErrAbortHandler) }
 
-func TestATruncatedResponseCausesAFailover(t *testing.T) {
+func TestTruncatedResponseCausesAFailover(t *testing.T) {
 	t.Parallel()
 	whole := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/-/batch" {
@@ -119,7 +119,7 @@ func TestATruncatedResponseCausesAFailover(t *testing.T) {
 }
 
 // A second download would only compete with the first for a slow link.
-func TestASlowDownloadIsNotSentToASecondServer(t *testing.T) {
+func TestSlowDownloadIsNotSentToASecondServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 30
 		slow := answering(func(r *http.Request) io.Reader {
@@ -143,7 +143,7 @@ func TestASlowDownloadIsNotSentToASecondServer(t *testing.T) {
 	})
 }
 
-func TestAReadLeavesAFrozenServerAfterHalfASecond(t *testing.T) {
+func TestReadLeavesAFrozenServerAfterHalfASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		servers := answering(func(r *http.Request) io.Reader {
 			switch r.URL.Hostname() {
@@ -164,7 +164,7 @@ func TestAReadLeavesAFrozenServerAfterHalfASecond(t *testing.T) {
 }
 
 // A restore is one of the few writes that are repeated.
-func TestARejectionAfterALostConnectionHasAnUnknownOutcome(t *testing.T) {
+func TestRejectionAfterALostConnectionHasAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	const tooFew = `{"type":"urn:snakes:error:quorum","written":false}`
 	rejecting := serve(t, func(w http.ResponseWriter, _ *http.Request) { problem(w, 503, tooFew) })
@@ -186,7 +186,7 @@ func TestARejectionAfterALostConnectionHasAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-func TestAWriteWhoseResponseWasLostIsNotRepeated(t *testing.T) {
+func TestWriteWhoseResponseWasLostIsNotRepeated(t *testing.T) {
 	t.Parallel()
 	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
 	defer gateway.Close()
@@ -218,7 +218,7 @@ func TestAWriteWhoseResponseWasLostIsNotRepeated(t *testing.T) {
 	}
 }
 
-func TestABatchDoesNotRepeatAnOperationWithAnUnknownOutcome(t *testing.T) {
+func TestBatchDoesNotRepeatAnOperationWithAnUnknownOutcome(t *testing.T) {
 	s := &batchServer{answer: map[string]string{"b": `{"status":503,"error":{"type":"urn:snakes:error:overloaded","written":"unknown"}}`}}
 	_, err := newClient(t, serve(t, s.ServeHTTP)).Batch(t.Context(), []client.Operation{{Method: http.MethodPut, Key: "a"}, {Method: http.MethodPut, Key: "b"}})
 	if !errors.Is(err, client.ErrMaybeExecuted) || len(s.got) != 2 {
@@ -239,7 +239,7 @@ func (c unwritableConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func TestAWriteFailsOverIfAReusedConnectionHasSentNothing(t *testing.T) {
+func TestWriteFailsOverIfAReusedConnectionHasSentNothing(t *testing.T) {
 	stopping, other := serve(t, accept), serve(t, accept)
 	var hasStopped atomic.Bool
 	transport := &http.Transport{DialContext: func(_ context.Context, network, address string) (net.Conn, error) {
@@ -261,7 +261,7 @@ func TestAWriteFailsOverIfAReusedConnectionHasSentNothing(t *testing.T) {
 	}
 }
 
-func TestAWriteAfterAPauseAvoidsAStoppingServer(t *testing.T) {
+func TestWriteAfterAPauseAvoidsAStoppingServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got []string
 		isStopping := false

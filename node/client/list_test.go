@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-func TestPagesGoOnWhereTheLastOneEnded(t *testing.T) {
+func TestPagesFollowTheCursor(t *testing.T) {
 	var asked []string
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		asked = append(asked, r.RequestURI)
@@ -54,7 +54,7 @@ func TestPagesGoOnWhereTheLastOneEnded(t *testing.T) {
 }
 
 // A server whose cursor never advances must not make the client loop forever.
-func TestPagesEndAtNonsense(t *testing.T) {
+func TestPagesStopAtAnInvalidCursor(t *testing.T) {
 	for _, body := range []string{`{"keys":[],"next":"a"}`, `{"keys":[],"next":"0"}`, `no json`} {
 		url := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(body)) })
 		pages := 0
@@ -69,7 +69,7 @@ func TestPagesEndAtNonsense(t *testing.T) {
 	}
 }
 
-func TestKeysBringTheirValues(t *testing.T) {
+func TestKeysReturnsValues(t *testing.T) {
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.RequestURI != "/-/keys?values=1" {
 			t.Errorf("asked %s", r.RequestURI)

@@ -39,7 +39,7 @@ func withSlowKey(t *testing.T, f func(t *testing.T, k *oneKey, c *client.Client,
 }
 
 // Without pauses, each waiter writes twice per turn, which is 60 writes on average.
-func TestFewWaitersOfACrowdRaceForEachTurn(t *testing.T) {
+func TestLockWaitersBackOffUnderContention(t *testing.T) {
 	withSlowKey(t, func(t *testing.T, k *oneKey, c *client.Client, writes *atomic.Int64) {
 		const waiters = 60
 		var running sync.WaitGroup
@@ -57,7 +57,7 @@ func TestFewWaitersOfACrowdRaceForEachTurn(t *testing.T) {
 	})
 }
 
-func TestALoneWaiterDoesNotPause(t *testing.T) {
+func TestLoneWaiterDoesNotPause(t *testing.T) {
 	withSlowKey(t, func(t *testing.T, k *oneKey, c *client.Client, _ *atomic.Int64) {
 		k.change(held)
 		time.AfterFunc(requestTime*3/2, k.again) // a renewal collides with the announcement
@@ -72,7 +72,7 @@ func TestALoneWaiterDoesNotPause(t *testing.T) {
 }
 
 // Clients of older releases never pause. Here they first win every race, and are then barely slower.
-func TestAWaiterWinsAgainstClientsThatNeverPause(t *testing.T) {
+func TestLockWaiterWinsAgainstClientsWithoutBackoff(t *testing.T) {
 	withSlowKey(t, func(t *testing.T, k *oneKey, c *client.Client, _ *atomic.Int64) {
 		const free = `{"token":7,"awaited":true}`
 		ctx, cancel := context.WithCancel(t.Context())

@@ -25,7 +25,7 @@ func lockPlace(t *testing.T, c *client.Client, holders int, ttl time.Duration) (
 
 // Each slot has one holder at a time, whose token exceeds that of the previous holder. All slots
 // are used.
-func TestAPlaceOfALockHasOneHolder(t *testing.T) {
+func TestSemaphoreSlotHasOneHolder(t *testing.T) {
 	_, c := newKey(t)
 	var mu sync.Mutex // guards the two below
 	held, tokens := make(map[int]bool), make(map[int]int64)
@@ -72,7 +72,7 @@ func isClosed(c chan struct{}) bool {
 
 // A semaphore cannot be acquired as a plain lock, even by older clients, which look for a top-level
 // token.
-func TestALockForSeveralIsNoPlainLock(t *testing.T) {
+func TestSemaphoreCannotBeAcquiredAsAPlainLock(t *testing.T) {
 	k, c := newKey(t)
 	l, err := lockPlace(t, c, 3, time.Hour)
 	if err != nil {
@@ -100,7 +100,7 @@ func TestALockForSeveralIsNoPlainLock(t *testing.T) {
 }
 
 // A holder frees the slots of dead holders, because the key does not expire while it is renewed.
-func TestAHolderFreesThePlacesOfTheDead(t *testing.T) {
+func TestSemaphoreHolderFreesTheSlotsOfDeadHolders(t *testing.T) {
 	t.Parallel()
 	k, c := newKey(t)
 	k.change(`{"places":[{"token":7,"holder":{"id":"dead","ttl":"1s"}},{"token":7}]}`)
@@ -119,7 +119,7 @@ func TestAHolderFreesThePlacesOfTheDead(t *testing.T) {
 	})
 }
 
-func TestALockTellsWhoHasItAndWhoWaits(t *testing.T) {
+func TestListLockReturnsHoldersAndWaiters(t *testing.T) {
 	_, c := newKey(t)
 	var locks []*client.Lock
 	for range 2 {
@@ -156,7 +156,7 @@ func TestALockTellsWhoHasItAndWhoWaits(t *testing.T) {
 }
 
 // ListLock also shows the state locks of OpenTofu and Terraform.
-func TestTheLockOfAStateIsListed(t *testing.T) {
+func TestListLockReadsTerraformLocks(t *testing.T) {
 	c := newClient(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"ID":"1","Operation":"OperationTypeApply","Info":"","Who":"ann@host","Version":"1.11.5","Created":"2026-01-02T03:04:05Z","Path":""}`))
 	}))

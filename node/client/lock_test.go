@@ -162,7 +162,7 @@ func unlock(t *testing.T, l *client.Lock) {
 }
 
 // A waiter acquires the lock as soon as it is released, not after the TTL, which is an hour here.
-func TestALockGoesToWhoWaitsWhenItIsFree(t *testing.T) {
+func TestLockPassesToAWaiterOnRelease(t *testing.T) {
 	_, c := newKey(t)
 	l := lock(t, c, time.Hour)
 	token := l.Token()
@@ -185,7 +185,7 @@ func TestALockGoesToWhoWaitsWhenItIsFree(t *testing.T) {
 	waiting.Wait()
 }
 
-func TestALockWhoseAnswerWasLostIsHeld(t *testing.T) {
+func TestLockIsHeldDespiteALostResponse(t *testing.T) {
 	k, c := newKey(t)
 	k.hangsUp = true
 	l := lock(t, c, time.Hour)
@@ -200,7 +200,7 @@ func TestALockWhoseAnswerWasLostIsHeld(t *testing.T) {
 }
 
 // A client that stops waiting must not acquire the lock through a write that was still in flight.
-func TestWhoGivesUpDoesNotGetTheLockLater(t *testing.T) {
+func TestLockIsNotAcquiredAfterCancellation(t *testing.T) {
 	for name, before := range map[string]string{
 		"no value":      "",
 		"free":          `{"token":7}` + "\n",
@@ -226,7 +226,7 @@ func TestWhoGivesUpDoesNotGetTheLockLater(t *testing.T) {
 
 // Without waiters, the key expires after its holder has died. The key of a free lock does not
 // expire.
-func TestALockThatNobodyWaitsForEndsByItself(t *testing.T) {
+func TestLockKeyExpiresWithoutWaiters(t *testing.T) {
 	for ttl, want := range map[time.Duration]string{time.Second: "1m1s", time.Hour: "1h1m0s"} {
 		k, c := newKey(t)
 		l := lock(t, c, ttl)
@@ -241,7 +241,7 @@ func TestALockThatNobodyWaitsForEndsByItself(t *testing.T) {
 }
 
 // A dead holder keeps the lock for its TTL, and a live holder keeps it indefinitely.
-func TestADeadHolderKeepsTheLockForItsTime(t *testing.T) {
+func TestLockOfADeadHolderLastsForItsTTL(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, _ *machine, c *client.Client) {
 		k.change(`{"token":7,"holder":{"id":"dead","ttl":"1s"}}`)
 		k.hangsUp = true // when it is told that somebody waits, as a node does that dies
@@ -261,7 +261,7 @@ func TestADeadHolderKeepsTheLockForItsTime(t *testing.T) {
 }
 
 // A holder learns that it has lost the lock before another client can acquire it.
-func TestAHolderKnowsBeforeOthersThatItHasLostTheLock(t *testing.T) {
+func TestLockReportsItsLossBeforeItExpires(t *testing.T) {
 	for name, lose := range map[string]func(*oneKey){
 		"nobody answers": func(k *oneKey) { k.mu.Lock(); defer k.mu.Unlock(); k.silent = true },
 		"deleted":        func(k *oneKey) { k.change("") },
@@ -283,7 +283,7 @@ func TestAHolderKnowsBeforeOthersThatItHasLostTheLock(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoLockIsLeftAlone(t *testing.T) {
+func TestLockDoesNotOverwriteOtherValues(t *testing.T) {
 	k, c := newKey(t)
 	for _, value := range []string{"mine", "17", "{}", `{"token":"x"}`, `{"token":7,"holder":{"id":"a","ttl":"soon"}}`} {
 		k.change(value)

@@ -31,7 +31,7 @@ func keyOnAMachine(t *testing.T, f func(t *testing.T, k *oneKey, m *machine, c *
 }
 
 // Lock waits through an outage of all nodes for as long as its context allows.
-func TestALockIsWaitedForThroughAnOutage(t *testing.T) {
+func TestLockWaitsThroughAnOutage(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, m *machine, c *client.Client) {
 		k.change(held)
 		time.AfterFunc(5*time.Second, m.stop)
@@ -47,7 +47,7 @@ func TestALockIsWaitedForThroughAnOutage(t *testing.T) {
 }
 
 // After a timeout, the error explains why the lock was not acquired.
-func TestLockSaysWhatWasInTheWay(t *testing.T) {
+func TestLockTimeoutReportsItsCause(t *testing.T) {
 	for name, row := range map[string]struct {
 		happens func(k *oneKey, m *machine)
 		want    error
@@ -81,7 +81,7 @@ func TestLockSaysWhatWasInTheWay(t *testing.T) {
 }
 
 // An outage is reported once to a lock waiter or a watch, even if no server has ever responded.
-func TestOutagesAreToldOnce(t *testing.T) {
+func TestOutageIsReportedOnce(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, m *machine, c *client.Client) {
 		m.stop()
 		time.AfterFunc(time.Hour, m.start)
@@ -113,7 +113,7 @@ func TestOutagesAreToldOnce(t *testing.T) {
 
 // With NoWait, the holder keeps the lock and no waiter is recorded. A lost response is still
 // resolved.
-func TestALockCanBeTriedOnce(t *testing.T) {
+func TestLockWithNoWaitReturnsImmediately(t *testing.T) {
 	for name, row := range map[string]struct {
 		happens func(k *oneKey, m *machine)
 		want    error // nil if the lock is acquired
@@ -146,7 +146,7 @@ func TestALockCanBeTriedOnce(t *testing.T) {
 }
 
 // A second Unlock, as from a deferred call, succeeds whoever holds the lock by then.
-func TestALockIsGivenBackOnce(t *testing.T) {
+func TestUnlockIsIdempotent(t *testing.T) {
 	keyOnAMachine(t, func(t *testing.T, k *oneKey, _ *machine, c *client.Client) {
 		l := lock(t, c, time.Minute)
 		unlock(t, l)

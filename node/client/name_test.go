@@ -8,7 +8,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-func TestANameThatIsTooLongIsABadRequest(t *testing.T) {
+func TestNameThatIsTooLongIsABadRequest(t *testing.T) {
 	for name, says := range map[string]string{
 		strings.Repeat("a", 256): "bad request: this name has 256 bytes", strings.Repeat(" ", 86): "bad request: this name has 258 characters",
 	} {

@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-func TestASessionNamesTheNewestThatItKnowsOfAKey(t *testing.T) {
+func TestSessionSendsTheNewestETagOfAKey(t *testing.T) {
 	var etag, seen string
 	status := http.StatusOK
 	url := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -65,7 +65,7 @@ func TestASessionNamesTheNewestThatItKnowsOfAKey(t *testing.T) {
 	want(s, "bar", `"a.0.1.3"`, `"a.0.1.3"`)
 }
 
-func TestASessionIsNotShownWhatItSawDeleted(t *testing.T) {
+func TestSessionRemembersTheETagOfADelete(t *testing.T) {
 	answer, seen := "", ""
 	s := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		seen = r.URL.Query().Get("seen")
@@ -82,7 +82,7 @@ func TestASessionIsNotShownWhatItSawDeleted(t *testing.T) {
 	}
 }
 
-func TestABatchOfASessionReadsWhatItWrote(t *testing.T) {
+func TestSessionBatchReadsItsOwnWrites(t *testing.T) {
 	s, requests := new(batchServer), 0
 	c := newClient(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
 		requests++

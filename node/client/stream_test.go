@@ -126,7 +126,7 @@ func told(ctx context.Context, c *client.Client, what string, patience time.Dura
 	}
 }
 
-func TestStreamsGoOnAfterWhatHappensToServers(t *testing.T) {
+func TestStreamsResumeAfterServerFaults(t *testing.T) {
 	restart := func(n *teller, change func()) {
 		n.stop()
 		change()

@@ -40,7 +40,7 @@ func summary(views []client.View) (lines []string) {
 
 // Members are discovered transitively, and each is queried once. A different node at a member's
 // address is not mistaken for that member.
-func TestSurveyAsksAllThatAnybodyKnows(t *testing.T) {
+func TestSurveyDiscoversMembersTransitively(t *testing.T) {
 	var a, b, c string
 	a = seer(t, "a", func() []string { return []string{"a " + a, "b " + b, "gone 127.0.0.1:1"} })
 	b = seer(t, "b", func() []string { return []string{"a " + a, "b " + b, "c " + c, "moved " + a} })
@@ -57,7 +57,7 @@ func TestSurveyAsksAllThatAnybodyKnows(t *testing.T) {
 	}
 }
 
-func TestSurveyTellsWhyNobodyAnswers(t *testing.T) {
+func TestSurveyReturnsTheErrorsOfServers(t *testing.T) {
 	refuses := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		problem(w, http.StatusUnauthorized, `{"type":"urn:snakes:error:unauthorized","title":"Unauthorized","detail":"show a token"}`)
 	})
@@ -74,7 +74,7 @@ func TestSurveyTellsWhyNobodyAnswers(t *testing.T) {
 }
 
 // A token that is sent only over TLS must not be sent to members in clear text.
-func TestSurveyKeepsTokensOutOfTheClear(t *testing.T) {
+func TestSurveyDoesNotDowngradeATokenToPlainHTTP(t *testing.T) {
 	member := serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("a member was asked, with %q", r.Header.Get("Authorization"))
 	})
@@ -92,7 +92,7 @@ func TestSurveyKeepsTokensOutOfTheClear(t *testing.T) {
 }
 
 // Members that require TLS are queried over TLS, and may receive the token.
-func TestSurveyAsksMembersByTLSWhereClientsComeByTLS(t *testing.T) {
+func TestSurveyUsesTLSForMembersThatRequireIt(t *testing.T) {
 	member := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if got := r.Header.Get("Authorization"); got != "Bearer secret" {
 			t.Errorf("a member was shown %q, want the token", got)
@@ -118,7 +118,7 @@ func TestSurveyAsksMembersByTLSWhereClientsComeByTLS(t *testing.T) {
 	}
 }
 
-func TestSurveyDoesNotSendTheTokenToWhateverHasTheAddressOfAFailedMember(t *testing.T) {
+func TestSurveySendsNoTokenToAnotherServerAtAMembersAddress(t *testing.T) {
 	stranger := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "" {
 			t.Error("another server at the address of a failed member received the token")

@@ -10,7 +10,7 @@ import (
 	"github.com/protocol7/snakes/node/client"
 )
 
-func TestTimesToLiveAreReadAsPeopleWriteThem(t *testing.T) {
+func TestParseTTLAcceptsCommonFormats(t *testing.T) {
 	const day = 24 * time.Hour
 	for text, want := range map[string]time.Duration{
 		"30m": 30 * time.Minute, "1h30m": 90 * time.Minute, "1.5h": 90 * time.Minute, "1": time.Second, "1800": 30 * time.Minute, "1800.0": 30 * time.Minute, "1.5": 1500 * time.Millisecond,

@@ -206,7 +206,7 @@ func TestOnlyAnUndetectedRollbackExcusesABrokenCondition(t *testing.T) {
 	}
 }
 
-func TestAWriteBelowAnUpdateIsOverwrittenOnlyByALaterWrite(t *testing.T) {
+func TestWriteBelowAnUpdateIsOverwrittenOnlyByALaterWrite(t *testing.T) {
 	at := func(n uint64) version.Version {
 		return version.Version{Wall: int64(n) * 1e6, Origin: 1, Counter: n}
 	}

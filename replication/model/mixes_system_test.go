@@ -8,13 +8,13 @@ import (
 
 // Despite network faults and crashes, every acknowledged write, even at consistency level one, must
 // survive: as the current value, in a value derived from it, or as a conflicting value.
-func TestNoAcknowledgedValueIsLostUnseen(t *testing.T) {
+func TestAcknowledgedValuesAreNeverLostSilently(t *testing.T) {
 	holds(t, merging)
 }
 
 // Despite network faults and crashes, each update is applied once, in the order that the responses
 // imply.
-func TestAChangeTakesPlaceOnce(t *testing.T) { holds(t, adding) }
+func TestUpdatesAreAppliedExactlyOnce(t *testing.T) { holds(t, adding) }
 
 func TestTombstonesAreBoundedWhileMembersAreAway(t *testing.T) {
 	inBubble := bubble(t, absence.run)

@@ -14,11 +14,11 @@ import (
 const most = 2000
 
 // The default tier runs only a few programs of this mix, in TestInvariantsHoldInManyPrograms.
-func TestInvariantsHoldWhateverHappens(t *testing.T) { holds(t, everything) }
+func TestInvariantsHoldUnderAllFaults(t *testing.T) { holds(t, everything) }
 
 // The model detects each mutant, most of them after a few programs. The same programs must pass without
 // the mutant, because a false alarm would otherwise count as a detection.
-func TestShortcutsAreNoticed(t *testing.T) {
+func TestModelDetectsEachMutant(t *testing.T) {
 	if !runMutants {
 		t.Skip("mutants are too slow with the race detector, and it adds nothing to this test")
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-func TestOriginsAreAsTheNaiveSetHasThem(t *testing.T) {
+func TestOriginsMatchAReferenceSet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := generate(t, "a"), generate(t, "b")
 		sa, sb := a.set(), b.set()

@@ -65,7 +65,7 @@ func generateOf(t *rapid.T, label string, counters *rapid.Generator[uint64]) nai
 	return n
 }
 
-func TestSetAgreesWithTheNaiveSet(t *testing.T) {
+func TestSetMatchesAReferenceSet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		counters := rapid.SampledFrom(scattered)
 		a, b := generateOf(t, "a", counters), generateOf(t, "b", counters)
@@ -157,7 +157,7 @@ func TestOfBuildsTheSetOfItsDotsInAnyOrder(t *testing.T) {
 	})
 }
 
-func TestGapsAreWhatASetDoesNotHold(t *testing.T) {
+func TestGapsAreTheComplementOfASet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := generate(t, "set")
 		if rapid.Bool().Draw(t, "with the highest counter") {
@@ -193,7 +193,7 @@ func TestGapsAreWhatASetDoesNotHold(t *testing.T) {
 	})
 }
 
-func TestGapsEndWithTheirConsumer(t *testing.T) {
+func TestGapsStopsWhenTheLoopBreaks(t *testing.T) {
 	s := seen.Of(version.Dot{Origin: 1, Counter: 3}, version.Dot{Origin: 1, Counter: 9})
 	for first, last := range s.Gaps(1) {
 		if first != 1 || last != 2 {
@@ -203,7 +203,7 @@ func TestGapsEndWithTheirConsumer(t *testing.T) {
 	}
 }
 
-func TestAddReportsWhatIsNewInAnyOrder(t *testing.T) {
+func TestAddReportsNewDotsInAnyOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		counters := rapid.SliceOf(rapid.Uint64Range(0, 9)).Draw(t, "counters")
 		var s seen.Set
@@ -217,7 +217,7 @@ func TestAddReportsWhatIsNewInAnyOrder(t *testing.T) {
 	})
 }
 
-func TestEqualSetsAloneShareAHash(t *testing.T) {
+func TestHashesMatchOnlyForEqualSets(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := generate(t, "a").set(), generate(t, "b").set()
 		if got, want := a.Hash() == b.Hash(), a.Equal(b); got != want {
@@ -229,7 +229,7 @@ func TestEqualSetsAloneShareAHash(t *testing.T) {
 	})
 }
 
-func TestFormsReadBackTheSame(t *testing.T) {
+func TestBinaryAndTextFormsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := generateOf(t, "s", rapid.SampledFrom(scattered)).set()
 		b, err := s.AppendBinary(nil)
@@ -253,7 +253,7 @@ func TestFormsReadBackTheSame(t *testing.T) {
 }
 
 // Nodes of all releases exchange both, and reject a set that does not match its announced checksum.
-func TestFormAndChecksumStayWhatTheyAre(t *testing.T) {
+func TestBinaryFormAndChecksumAreStable(t *testing.T) {
 	for _, c := range []struct {
 		counters, form string
 		sum            uint64
@@ -277,7 +277,7 @@ func TestFormAndChecksumStayWhatTheyAre(t *testing.T) {
 
 // A node that pulls keys in order sees the writes of an origin in random order, and its set is
 // cloned and compared meanwhile.
-func TestTheCostOfADotGrowsWithTheLogarithmOfTheRanges(t *testing.T) {
+func TestAddCostsLogarithmicMemory(t *testing.T) {
 	perDot := func(n int) float64 {
 		order := rand.New(rand.NewPCG(1, 2)).Perm(n)
 		var s seen.Set
@@ -305,7 +305,7 @@ func allocated() uint64 {
 	return m.TotalAlloc
 }
 
-func TestCountersAreCompact(t *testing.T) {
+func TestCountersFormatsRanges(t *testing.T) {
 	s := seen.Of(version.Dot{Origin: 1, Counter: 20})
 	for c := range uint64(17) {
 		s.Add(version.Dot{Origin: 1, Counter: c + 1})
@@ -321,7 +321,7 @@ func TestCountersAreCompact(t *testing.T) {
 	}
 }
 
-func TestParseCountersRefusesNonsenseAndChangesNothing(t *testing.T) {
+func TestParseCountersRejectsInvalidTextWithoutChanges(t *testing.T) {
 	for _, text := range []string{"", "0", "1-", "-1", "2-1", "1,1", "3,2", "a", "1-2-3", "18446744073709551616"} {
 		var s seen.Set
 		if err := s.ParseCounters(1, text); !errors.Is(err, seen.ErrInvalid) {
@@ -406,7 +406,7 @@ func BenchmarkOfWithHoles(b *testing.B) {
 	}
 }
 
-func TestUntilIsTheBeginningOfASet(t *testing.T) {
+func TestUntilTruncatesEachOrigin(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := generate(t, "a"), generate(t, "b")
 		last := make(map[uint64]uint64)

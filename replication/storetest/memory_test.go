@@ -14,7 +14,7 @@ func record(counter uint64) []kv.Record {
 	return []kv.Record{{Key: "k", Version: v}}
 }
 
-func TestMemoryFailsWritesWhenTold(t *testing.T) {
+func TestMemoryInjectsWriteErrors(t *testing.T) {
 	var m storetest.Memory
 	m.FailWrites(kv.ErrDiskFull)
 	if got := m.Apply(record(1))[0].Err; !errors.Is(got, kv.ErrDiskFull) {
@@ -32,7 +32,7 @@ func TestMemoryFailsWritesWhenTold(t *testing.T) {
 	}
 }
 
-func TestMemoryParksApplyAlone(t *testing.T) {
+func TestMemoryBlocksOnlyOneApply(t *testing.T) {
 	parked, release := make(chan struct{}), make(chan struct{})
 	m := storetest.Memory{BeforeApply: func(records []kv.Record) {
 		if records[0].Version.Counter == 1 {

@@ -10,7 +10,7 @@ import (
 
 // A causal context identifies the previous version without changing the order of the write. The
 // version stays above the timestamp that the clock issued and below the next one.
-func TestACausalContextTellsWhatAWriteFollowed(t *testing.T) {
+func TestCausalContextIdentifiesThePreviousVersion(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		before, other := generate(t, "before"), generate(t, "other")
 		other.Logical &^= 1 // clocks issue only even values
@@ -45,7 +45,7 @@ func TestACausalContextTellsWhatAWriteFollowed(t *testing.T) {
 
 // A write inherits the context of its own process's previous write, because another node may have
 // missed all writes of that process since.
-func TestWhatAProcessWroteBeforeIsPassedOn(t *testing.T) {
+func TestCausalContextIsInheritedWithinAProcess(t *testing.T) {
 	at := func(wall int64, origin uint64) version.Version {
 		return version.Version{Wall: wall, Origin: origin, Counter: uint64(wall)}
 	}

@@ -22,7 +22,7 @@ var start = version.Version{Wall: 1 << 60, Origin: 1, Counter: 1}
 
 // The history of a key is a random sequence of plain writes and updates. Each write may also be lost,
 // so that the next update derives from the record before it.
-func TestARecordIncludesExactlyThePlainWritesUpToItsRoot(t *testing.T) {
+func TestRecordIncludesExactlyThePlainWritesUpToItsRoot(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		current, newest := start, start
 		var writes []version.Version
@@ -51,7 +51,7 @@ func TestARecordIncludesExactlyThePlainWritesUpToItsRoot(t *testing.T) {
 	})
 }
 
-func TestARootThatIsTooOldIsUnknownOnlyForOlderWrites(t *testing.T) {
+func TestRootThatIsTooOldIsUnknownOnlyForOlderWrites(t *testing.T) {
 	write := start.AsRoot(start.Timestamp)
 	hourLater := write
 	hourLater.Wall += int64(time.Hour)

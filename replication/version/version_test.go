@@ -21,7 +21,7 @@ func generate(t *rapid.T, label string) version.Version {
 	}).Draw(t, label)
 }
 
-func TestTextAndBinaryFormsReadBackTheSame(t *testing.T) {
+func TestTextAndBinaryFormsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := generate(t, "v")
 		parsed, err := version.Parse(v.String())
@@ -89,7 +89,7 @@ func TestParseRefusesAllButTheCanonicalForm(t *testing.T) {
 	}
 }
 
-func TestDecodeRefusesShortAndNegative(t *testing.T) {
+func TestDecodeRejectsShortAndNegativeInput(t *testing.T) {
 	if _, err := version.Decode(make([]byte, version.Size-1)); !errors.Is(err, version.ErrInvalid) {
 		t.Errorf("short input: got %v, want ErrInvalid", err)
 	}
@@ -98,7 +98,7 @@ func TestDecodeRefusesShortAndNegative(t *testing.T) {
 	}
 }
 
-func TestClockNeverGoesBackOrRepeatsWhateverTheWallClockDoes(t *testing.T) {
+func TestClockIsStrictlyMonotonicDespiteWallClockSteps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		wall := time.Unix(1000, 0)
 		floor := version.Timestamp{Wall: rapid.Int64Range(0, 2000e9).Draw(t, "floor")}
@@ -129,7 +129,7 @@ func TestClockNeverGoesBackOrRepeatsWhateverTheWallClockDoes(t *testing.T) {
 	})
 }
 
-func TestAStampFromTheFarFutureNeverMovesTheClock(t *testing.T) {
+func TestStampFromTheFarFutureNeverMovesTheClock(t *testing.T) {
 	wall := time.Unix(1000, 0)
 	c := version.NewClock(func() time.Time { return wall }, version.Timestamp{})
 	c.Observe(version.Timestamp{Wall: wall.Add(version.MaxAhead + 1).UnixNano()})

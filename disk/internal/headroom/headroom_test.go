@@ -92,7 +92,7 @@ func TestSpaceOnAFullDisk(t *testing.T) {
 	}
 }
 
-func TestInvariants(t *testing.T) {
+func TestDecideKeepsItsInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		upTo := func(limit int64) int64 { return rapid.Int64Range(0, limit).Draw(t, "number") }
 		newFiles, overwrites := upTo(500), upTo(500)

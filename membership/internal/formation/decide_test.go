@@ -215,7 +215,7 @@ func TestEvidenceOfAClusterPreventsBootstrap(t *testing.T) {
 	})
 }
 
-func TestAFailureRemainsUntilItsSeedIsJoinedOrUnlisted(t *testing.T) {
+func TestFailureRemainsUntilItsSeedIsJoinedOrUnlisted(t *testing.T) {
 	old := Failures{{Seed: "db", Address: "ip1"}}
 	for name, row := range map[string]struct {
 		now       Failures
@@ -236,7 +236,7 @@ func TestAFailureRemainsUntilItsSeedIsJoinedOrUnlisted(t *testing.T) {
 	}
 }
 
-func TestASingleNodeIsTheLastHost(t *testing.T) {
+func TestSingleNodeIsTheLastHost(t *testing.T) {
 	var ids string
 	for _, host := range Decide(factsWith(member("7"), single("1", true), member("6"))).Hosts {
 		ids += host.ID

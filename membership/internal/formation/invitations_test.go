@@ -44,7 +44,7 @@ func invitedBy(member string, seeds ...string) change {
 	}
 }
 
-func TestInviter(t *testing.T) {
+func TestInviterFollowsTheFacts(t *testing.T) {
 	for name, row := range map[string]struct {
 		facts Facts
 		want  string
@@ -84,7 +84,7 @@ func TestInviter(t *testing.T) {
 	}
 }
 
-func TestExpectedAs(t *testing.T) {
+func TestExpectedAsNamesTheMissingMember(t *testing.T) {
 	for name, row := range map[string]struct {
 		missing          []string
 		isSeed, hasSeeds bool
@@ -114,7 +114,7 @@ func expectedAfter(seconds time.Duration) change {
 	}
 }
 
-func TestSuspension(t *testing.T) {
+func TestDecideSuspendsAnExpectedNode(t *testing.T) {
 	const waysOut = "restart it with --join host8; if the new cluster is intended, stop the old nodes, or forget first"
 	for name, row := range map[string]struct {
 		facts Facts

@@ -18,7 +18,7 @@ func TestDigestOfIsTheSameInAllReleases(t *testing.T) {
 	}
 }
 
-func TestDigestOfTellsKeysAndVersionsApart(t *testing.T) {
+func TestDigestOfDistinguishesKeysAndVersions(t *testing.T) {
 	v := version.Version{Wall: 1, Origin: 3, Counter: 4}
 	others := map[string]version.Version{"wall": v, "logical": v, "origin": v, "counter": v}
 	for name, other := range others {

@@ -6,7 +6,7 @@ import (
 	"github.com/protocol7/snakes/replication/version"
 )
 
-func TestWhichWritesAddData(t *testing.T) {
+func TestAddsDataDetectsGrowth(t *testing.T) {
 	v := version.Version{Origin: 1, Counter: 1}
 	value := func(size, ends int64) Meta { return Meta{Version: v, Size: size, Ends: ends} }
 	tombstone := Meta{Version: v, Deleted: true}

@@ -9,7 +9,7 @@ import (
 )
 
 // The committed version must hold for every possible state of the replicas that did not respond.
-func TestAgreedIsWhatAMajorityHoldsAndNothingNewerIs(t *testing.T) {
+func TestCommittedVersionMatchesAReferenceImplementation(t *testing.T) {
 	const versions, untold = 4, 4
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 6).Draw(t, "members")

@@ -46,7 +46,7 @@ func (q Rule) byPlace(of func(id string) VoteState) func(place int) VoteState {
 	return func(place int) VoteState { return of(q.View.Members[place].ID) }
 }
 
-func TestOutlookOfPictures(t *testing.T) {
+func TestEvaluateDecidesVotes(t *testing.T) {
 	for _, row := range []struct {
 		level    Level
 		replicas string
@@ -117,7 +117,7 @@ func TestOutlookOfPictures(t *testing.T) {
 	}
 }
 
-func TestDefaultReadsCountOnTheSyncedAlone(t *testing.T) {
+func TestDefaultReadsCountOnlySyncedMembers(t *testing.T) {
 	for _, row := range []struct {
 		replicas string
 		want     int
@@ -131,7 +131,7 @@ func TestDefaultReadsCountOnTheSyncedAlone(t *testing.T) {
 
 // A node that restarts while all peers are down cannot verify its data, so it is not synced. It
 // still serves reads at level one.
-func TestMemberThatIsAloneReadsWhatItHasAtLevelOneOnly(t *testing.T) {
+func TestIsolatedUnsyncedMemberReadsOnlyAtLevelOne(t *testing.T) {
 	for _, row := range []struct {
 		level    Level
 		replicas string
@@ -232,7 +232,7 @@ func drawPicture(t *rapid.T) (Rule, func(id string) VoteState, string) {
 	return q, of, fmt.Sprintf("%s of %s in %v, read %v", level, replicas, rosters, q.Read)
 }
 
-func TestOutlookAgreesWithTheDumbOne(t *testing.T) {
+func TestEvaluateMatchesAReferenceImplementation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		q, of, text := drawPicture(t)
 		if got, want := q.Evaluate(q.byPlace(of)), dumbOutlook(q, of); got != want {
@@ -243,7 +243,7 @@ func TestOutlookAgreesWithTheDumbOne(t *testing.T) {
 
 // Invariant I7: any two sets of replicas that meet a level overlap, whichever members each side
 // considers live, and whichever of two possible rosters it considers in force.
-func TestNoTwoSidesOfASplitBothPass(t *testing.T) {
+func TestQuorumsOverlapAcrossAPartition(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		q, _, _ := drawPicture(t)
 		q.Level = rapid.SampledFrom([]Level{LevelDefault, LevelQuorum, LevelAll}).Draw(t, "level")
@@ -271,7 +271,7 @@ func TestNoTwoSidesOfASplitBothPass(t *testing.T) {
 	})
 }
 
-func TestACommittedVersionIsOnAMajorityOfEachRoster(t *testing.T) {
+func TestCommittedVersionIsOnAMajorityOfEachRoster(t *testing.T) {
 	q, _ := picture(LevelQuorum, true, "+++++", "abc", "cde")
 	for holders, want := range map[string]bool{"abc": false, "abcd": true} {
 		_, found := q.CommittedVersion(func(i int) (version.Version, bool) {
@@ -283,7 +283,7 @@ func TestACommittedVersionIsOnAMajorityOfEachRoster(t *testing.T) {
 	}
 }
 
-func TestANodeThatHasNotJoinedServesLevelOneFromItself(t *testing.T) {
+func TestNodeThatHasNotJoinedServesLevelOneFromItself(t *testing.T) {
 	for _, read := range []bool{false, true} {
 		q := Rule{View: NewView(View{Self: "a", Members: []Member{{ID: "a", Live: true}}}, nil), Level: LevelOne, Read: read}
 		if err := q.CheckReady(); err != nil {
@@ -317,7 +317,7 @@ func TestParseLevel(t *testing.T) {
 	}
 }
 
-func TestParseLevelReadsWhatStringWrites(t *testing.T) {
+func TestParseLevelRoundTrips(t *testing.T) {
 	for _, level := range []Level{LevelOne, LevelQuorum, LevelAll, 2, 999999999} {
 		if got, err := ParseLevel(level.String()); err != nil || got != level {
 			t.Errorf("ParseLevel(%q): got %d, %v, want %d", level.String(), got, err, level)

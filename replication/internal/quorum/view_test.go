@@ -2,7 +2,7 @@ package quorum
 
 import "testing"
 
-func TestANodeAsksAMajorityWhileItsDiskRejectsWrites(t *testing.T) {
+func TestShouldAskMajorityWhileTheDiskRejectsWrites(t *testing.T) {
 	up := Member{Live: true, Synced: true}
 	for name, row := range map[string]struct {
 		disk   Disk

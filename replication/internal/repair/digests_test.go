@@ -12,7 +12,7 @@ import (
 	"github.com/protocol7/snakes/replication/internal/replica"
 )
 
-func TestDigestsMustDifferTwiceInARowWithTheSameSetsAndLastingly(t *testing.T) {
+func TestDigestMismatchIsReportedOnlyIfItPersists(t *testing.T) {
 	for name, row := range map[string]struct {
 		exchanges string // blanks between; own and theirs: a set and a digest each, 6 s apart
 		want      bool

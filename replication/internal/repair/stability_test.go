@@ -20,7 +20,7 @@ func tick(counter uint64) version.Version {
 
 // Each row gives the nodes that this node, x, knows, and those that it has pulled the tombstone
 // from.
-func TestTombstoneIsStableOnceItWasPulledFromAllWhoMayHoldARecord(t *testing.T) {
+func TestTombstoneIsStableOncePulledFromAllKnownNodes(t *testing.T) {
 	for name, row := range map[string]struct {
 		members string // known; a small letter is not live, which makes no difference
 		rosters string // the one in force first
@@ -77,7 +77,7 @@ func TestTombstoneIsStableOnceItWasPulledFromAllWhoMayHoldARecord(t *testing.T) 
 }
 
 // The reference implementation intersects the sets pulled from all known nodes.
-func TestStableIsTheIntersectionOverAllWhoAreKnown(t *testing.T) {
+func TestStabilityMatchesAReferenceImplementation(t *testing.T) {
 	const dots = 8
 	ids := strings.Split("abcdex", "")
 	subset := rapid.SliceOfDistinct(rapid.SampledFrom(ids), func(id string) string { return id })

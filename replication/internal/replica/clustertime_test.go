@@ -7,7 +7,7 @@ import (
 
 // The cluster time continues after a restart of the process, and after a reboot that leaves the
 // wall clock behind.
-func TestTheClusterTimeGoesOnAfterARestart(t *testing.T) {
+func TestClusterTimeContinuesAfterARestart(t *testing.T) {
 	const minute, hour = time.Minute, time.Hour
 	saved := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	for name, row := range map[string]struct {
@@ -45,7 +45,7 @@ func TestTheClusterTimeGoesOnAfterARestart(t *testing.T) {
 }
 
 // The format of release 1.0.0 is accepted, and invalid text is rejected.
-func TestTheTimeOfAnEarlierReleaseIsRead(t *testing.T) {
+func TestTimeOfAnEarlierReleaseIsRead(t *testing.T) {
 	got, err := parseSavedTime([]byte("1767323045000"))
 	if err != nil || !got.at.Equal(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)) || got.boot != "" {
 		t.Errorf("got %+v, %v", got, err)

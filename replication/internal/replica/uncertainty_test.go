@@ -8,7 +8,7 @@ import (
 
 // Whatever the latencies, a refined range contains a clock that drifts by less than maxDrift, and is
 // no wider than the last measurement.
-func TestARefinedRangeContainsTheClock(t *testing.T) {
+func TestRefinedRangeContainsTheClock(t *testing.T) {
 	dice := rand.New(rand.NewPCG(1, 2))
 	upTo := func(most time.Duration) time.Duration { return time.Duration(dice.Int64N(int64(most))) }
 	for range 200 {

@@ -29,7 +29,7 @@ type forgetful struct{ State }
 func (forgetful) LoadState(string) ([]byte, error) { return nil, fs.ErrNotExist }
 
 // Each step uses memory, even if it has no changes.
-func TestStepsThatAreKeptForSlowWatchesAreLimited(t *testing.T) {
+func TestWatchHubKeepsALimitedNumberOfSteps(t *testing.T) {
 	for name, key := range map[string]string{"with changes": "foo", "without": "-/own"} {
 		synctest.Test(t, func(t *testing.T) {
 			r, err := New(Config{
@@ -78,7 +78,7 @@ func TestStepsThatAreKeptForSlowWatchesAreLimited(t *testing.T) {
 	}
 }
 
-func TestAStepWakesExactlyTheWatchesThatItConcerns(t *testing.T) {
+func TestWatchHubWakesOnlyMatchingWatches(t *testing.T) {
 	names := []string{"", "a", "b", "ab", "ba", "abc"}
 	for _, key := range names[1:] {
 		idle := make(idleWatches)

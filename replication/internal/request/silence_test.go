@@ -9,7 +9,7 @@ import (
 )
 
 // A process that was paused checks its replicas before it has read their answers.
-func TestSilenceTakesTwoChecks(t *testing.T) {
+func TestCheckOverdueNeedsTwoChecks(t *testing.T) {
 	now, last := time.Now(), kv.DefaultSilence/20
 	for name, tc := range map[string]struct {
 		waited time.Duration

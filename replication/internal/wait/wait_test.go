@@ -25,7 +25,7 @@ func TestUntilCallsCheckLessAndLessOften(t *testing.T) {
 	})
 }
 
-func TestUntilEndsWithAnError(t *testing.T) {
+func TestUntilReturnsTheErrorOfCheckOrContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		broken := errors.New("broken")
 		if err := Until(t.Context(), func() (bool, error) { return false, broken }); !errors.Is(err, broken) {

@@ -89,7 +89,7 @@ func TestASearchIsAcceptedAsPeopleTypeIt(t *testing.T) {
 }
 
 // The store reports a million keys. A page costs one listing, which skips the contents of folders
-// (see TestListFoldersCostsNothingForWhatIsBelow), and one index lookup or local read per row.
+// (see TestListFoldersCostIsIndependentOfFolderSize), and one index lookup or local read per row.
 func TestTheWorkForAPageDependsOnlyOnItsRows(t *testing.T) {
 	node := threeMembers()
 	kept := keeping(node)
