@@ -1,7 +1,9 @@
 package replication_test
 
 import (
+	"context"
 	"errors"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -44,8 +46,13 @@ func (s syncingStore) occupyDisk() (release func()) {
 // measureLease takes a lease for a coordinator that dies, and returns how long a rival has to wait for it.
 func measureLease(t *testing.T, r *replication.Replica) time.Duration {
 	t.Helper()
+	return measureLeaseOf(t, r, 1001)
+}
+
+func measureLeaseOf(t *testing.T, r *replication.Replica, origin uint64) time.Duration {
+	t.Helper()
 	holder, rival := at(60), at(61)
-	holder.Origin, rival.Origin = 1001, 1002
+	holder.Origin, rival.Origin = origin, 1002
 	began := time.Now()
 	if _, err := r.HandlePromise(replication.PromiseRequest{Key: "k", Version: holder}); err != nil {
 		t.Fatal(err)
@@ -87,6 +94,92 @@ func TestLeaseDurationFollowsTheWriteLatency(t *testing.T) {
 			if got := measureLease(t, cl["a"].Replica); got != c.want {
 				t.Errorf("the lease lasted %v, want %v", got, c.want)
 			}
+		})
+	}
+}
+
+func TestLeaseDurationFollowsTheRoundTrip(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		toB, toC time.Duration
+		holder   string
+		want     time.Duration
+	}{
+		"a peer":                        {120 * ms, 120 * ms, "b", 610 * ms},
+		"this node":                     {120 * ms, 200 * ms, "a", 610 * ms},
+		"a far peer":                    {10 * ms, 200 * ms, "c", 850 * ms},
+		"a near peer beside a far peer": {10 * ms, 200 * ms, "b", 280 * ms},
+		"very long links":               {700 * ms, 700 * ms, "b", 2000 * ms},
+	} {
+		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+			cl.spoil("b", takes(c.toB))
+			cl.spoil("c", takes(c.toC))
+			cl["a"].monitor(t)
+			time.Sleep(3 * time.Second)
+			if got := measureLeaseOf(t, cl["a"].Replica, cl[c.holder].origin); got != c.want {
+				t.Errorf("the lease lasted %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+// As on a busy machine, some messages are late. The rounds then outlast the minimum lease.
+func TestContendedUpdatesSucceedOnLongLinks(t *testing.T) {
+	for _, roundTrip := range []time.Duration{120 * time.Millisecond, 200 * time.Millisecond} {
+		runInCluster(t, roundTrip.String(), "abc", setup{}, func(t *testing.T, cl cluster) {
+			oneWay := func(ctx context.Context) error { return takes(roundTrip/2 + rand.N(30*time.Millisecond))(ctx) }
+			cl.spoil("abc", oneWay)
+			for _, n := range cl {
+				n.peers.lost = func(ctx context.Context, _, _ string) error { return oneWay(ctx) }
+			}
+			cl.run(t)
+			time.Sleep(3 * time.Second) // the nodes measure their distances
+			const increments = 30
+			var clients sync.WaitGroup
+			for id := range cl {
+				clients.Go(func() {
+					for range increments {
+						time.Sleep(rand.N(2 * roundTrip))
+						cl.increment(t, id)
+					}
+				})
+			}
+			clients.Wait()
+			if got, want := cl.increment(t, "a"), len(cl)*increments+1; got != want {
+				t.Errorf("the counter is %d, want %d", got, want)
+			}
+		})
+	}
+}
+
+func TestADistantProposerKeepsItsPlaceInTheQueue(t *testing.T) {
+	const roundTrip = 120 * time.Millisecond
+	for name, row := range map[string]struct {
+		key   string
+		pause time.Duration
+		want  error
+	}{
+		"until its retry":   {"k", roundTrip, replication.ErrFenced},
+		"not if it is dead": {"k", 2 * roundTrip, nil},
+		"not for a head":    {headKey, roundTrip, nil},
+	} {
+		runInCluster(t, name, "abc", setup{}, func(t *testing.T, cl cluster) {
+			cl.spoil("bc", takes(roundTrip))
+			cl["a"].monitor(t)
+			time.Sleep(3 * time.Second)
+			send := func(id string, request replication.PromiseRequest, want error) {
+				t.Helper()
+				request.Key = row.key
+				request.Version.Origin = cl[id].origin
+				if _, err := cl["a"].Replica.HandlePromise(request); !errors.Is(err, want) {
+					t.Fatalf("%s got %v, want %v", id, err, want)
+				}
+			}
+			send("a", replication.PromiseRequest{Version: at(4)}, nil)
+			send("b", replication.PromiseRequest{Version: at(5), Queues: true}, replication.ErrFenced)
+			send("a", replication.PromiseRequest{Version: at(4), Releases: true}, nil)
+			time.Sleep(row.pause)
+			send("a", replication.PromiseRequest{Version: at(6)}, row.want)
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/quorum"
+	"github.com/protocol7/snakes/replication/internal/replica"
 )
 
 // distanceTime is how long a round trip must have been measured before it is known to be no shorter.
@@ -68,4 +69,16 @@ func (m *Monitor) Distance(id string) (rtt time.Duration) {
 		return p.distance.shortest
 	}
 	return 0
+}
+
+// publishDistances passes the current distances to the leases of the replica.
+func (m *Monitor) publishDistances() {
+	majority, _ := m.MajorityDistance()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	byOrigin := make(map[uint64]time.Duration, len(m.byID))
+	for _, p := range m.byID {
+		byOrigin[p.distance.origin] = p.distance.shortest
+	}
+	m.cfg.Replica.SetDistances(replica.Distances{Majority: majority, ByOrigin: byOrigin})
 }

@@ -193,6 +193,7 @@ func (m *Monitor) exchange(ctx context.Context, id string) bool {
 	p.distance.update(remote.Origin, rtt)
 	m.updateClock(p, remote.Wall, clock, rtt)
 	m.mu.Unlock()
+	m.publishDistances()
 	m.cfg.Members.Responded(id)
 	m.recordReport(id, status, remote)
 	return true

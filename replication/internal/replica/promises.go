@@ -27,14 +27,17 @@ import (
 //     majority.
 
 const (
-	// LeaseTime is the minimum duration of a lease, and its duration on a fast disk. It is longer
-	// than a round takes under load. When a coordinator dies, the others wait until its lease
-	// expires.
+	// LeaseTime is the minimum duration of a lease, and its duration on a fast disk and a short link.
+	// It is longer than a round takes under load. When a coordinator dies, the others wait until its
+	// lease expires.
 	LeaseTime = 250 * time.Millisecond
 	// writesPerLease is the duration of a lease on a slow disk, as a multiple of the write latency.
 	// A contended round waits for three syncs in a row, and each message can queue behind another
 	// batch.
 	writesPerLease = 8
+	// tripsPerLease is how many round trips a lease lasts longer. After the arbiter's promise, a contended round
+	// takes one each to collect the other promises, to fetch the current value, and to deliver the record.
+	tripsPerLease = 3
 	// maxLeaseTime leaves a proposer that waits for a dead coordinator enough time for its own
 	// round.
 	maxLeaseTime = 2 * time.Second
@@ -44,7 +47,7 @@ const (
 	// commitTime is how long a lease lasts after the promised record has arrived. It gives the
 	// coordinator time to report that a majority has the record.
 	commitTime = 20 * time.Millisecond
-	// queueTime is how long a coordinator keeps its place in the queue without retrying.
+	// queueTime is how long a coordinator keeps its place in the queue without retrying, on a short link.
 	queueTime = 25 * time.Millisecond
 )
 
@@ -52,6 +55,7 @@ const (
 type leases struct {
 	transfers    *kv.Transfers
 	writeLatency atomic.Int64 // moving average of this node's store, in nanoseconds
+	distances    atomic.Pointer[Distances]
 
 	nonEmpty atomic.Bool // whether byKey is non-empty, so that plain writes need no lock
 	mu       sync.Mutex  // guards the fields below
@@ -86,12 +90,12 @@ func (l *leases) observeWrite(took time.Duration) {
 // lease. Fast promises are no sample, because most of them need no sync.
 func (l *leases) observePromises(requests []kv.PromiseRequest, took time.Duration) {
 	took = min(took, maxLeaseTime/writesPerLease)
-	if writesPerLease*took <= l.duration() {
+	if writesPerLease*took <= l.diskTime() {
 		return
 	}
 	l.writeLatency.Store(int64(took))
 	for _, f := range requests {
-		l.update(f.Key, f.Version.Origin, func(k *lease) { k.expires = time.Now().Add(l.duration()) })
+		l.update(f.Key, f.Version.Origin, func(k *lease) { k.expires = time.Now().Add(l.duration(k.promised.Origin)) })
 	}
 }
 
@@ -110,10 +114,45 @@ func (l *leases) observeRejections(records []kv.Record, outcomes []kv.Outcome) {
 	}
 }
 
-// duration returns how long a new lease lasts. If a lease expired during its round, another
-// proposer could overtake that round, and the outcome of its updates would be unknown.
-func (l *leases) duration() time.Duration {
+// Distances has the round trips that lengthen leases.
+type Distances struct {
+	// Majority is the round trip in which this node reaches a majority.
+	Majority time.Duration
+	// ByOrigin has the round trip to the process of each peer.
+	ByOrigin map[uint64]time.Duration
+}
+
+// SetDistances applies d to new leases. d must not be modified afterwards.
+func (r *Replica) SetDistances(d Distances) { r.leases.distances.Store(&d) }
+
+// diskTime returns how long a new lease lasts on a short link.
+func (l *leases) diskTime() time.Duration {
 	return max(LeaseTime, writesPerLease*time.Duration(l.writeLatency.Load()))
+}
+
+// duration returns how long a new lease of the coordinator with the given origin lasts. If a lease
+// expired during its round, another proposer could overtake that round, and the outcome of its
+// updates would be unknown.
+func (l *leases) duration(origin uint64) time.Duration {
+	return min(l.diskTime()+tripsPerLease*l.roundTrip(origin), maxLeaseTime)
+}
+
+// placeTime returns how long a coordinator keeps its place in the queue for key without retrying. A distant one loses
+// its place for a head, because all clients of the database would wait for it, and it can forward to the owner instead.
+func (l *leases) placeTime(key string, origin uint64) time.Duration {
+	if kv.IsHeadKey(key) {
+		return queueTime
+	}
+	return queueTime + l.roundTrip(origin)*3/2
+}
+
+// roundTrip returns how long a phase of the coordinator with the given origin takes at least, or 0 if that is unknown.
+func (l *leases) roundTrip(origin uint64) time.Duration {
+	d := l.distances.Load()
+	if d == nil {
+		return 0
+	}
+	return max(d.Majority, d.ByOrigin[origin]) // a near coordinator is as far from a majority as this node
 }
 
 // isHeld reports whether the lease k on key applies. It outlasts its expiry time if the promised record may be large
@@ -125,7 +164,7 @@ func (l *leases) isHeld(key string, k *lease, now time.Time) bool {
 	if now.Before(k.expires) || k.hasArrived {
 		return now.Before(k.expires)
 	}
-	age := now.Sub(k.expires) + l.duration()
+	age := now.Sub(k.expires) + l.duration(k.promised.Origin)
 	return age < largeLeaseTime && now.Before(l.largeUntil[key]) ||
 		age < maxLeaseTime && l.transfers.IsReceivingFrom(k.promised.Origin)
 }
@@ -150,7 +189,7 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 		l.nonEmpty.Store(true)
 	}
 	k.queue = slices.DeleteFunc(k.queue, func(w waiter) bool {
-		return w.origin != origin && now.Sub(w.askedAt) > queueTime
+		return w.origin != origin && now.Sub(w.askedAt) > l.placeTime(f.Key, w.origin)
 	})
 	i := slices.IndexFunc(k.queue, func(w waiter) bool { return w.origin == origin })
 	isLeased := l.isHeld(f.Key, k, now)
@@ -163,12 +202,12 @@ func (l *leases) acquire(f kv.PromiseRequest) bool {
 	case isLeased && k.promised.Origin == origin: // the holder's next round renews the lease
 		k.promised = f.Version
 		k.hasArrived = false
-		k.expires = now.Add(l.duration())
+		k.expires = now.Add(l.duration(origin))
 		return true
 	case !isLeased && (i == 0 || len(k.queue) == 0):
 		k.promised = f.Version
 		k.hasArrived = false
-		k.expires = now.Add(l.duration())
+		k.expires = now.Add(l.duration(origin))
 		k.queue = k.queue[min(1, len(k.queue)):]
 		return true
 	case i >= 0:
