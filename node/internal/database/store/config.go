@@ -10,7 +10,8 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
-// Coordinator reads and writes records across the cluster. Package replication documents its methods.
+// Coordinator reads and writes records across the cluster. replication.Node implements it. Most methods
+// are documented in package replication/internal/coordinator.
 type Coordinator interface {
 	Get(ctx context.Context, key string, l replication.Level) (replication.Record, replication.Receipt, error)
 	UpdateHead(

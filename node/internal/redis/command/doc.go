@@ -1,8 +1,9 @@
 // Package command is the registry of Redis commands and defines what each one does.
 //
 // Every command is one [Command] in a table of the registry. The row declares the command's arity, keys,
-// required role, handler and [Traits], such as whether it pops, pushes or replaces. No code selects behaviour
-// by the name or the documentation group of a command.
+// required role, handler and [Traits], such as whether it pops, pushes or replaces. Other code selects behaviour
+// by these traits, with two exceptions. [Command.KnownState] recognizes the commands that NOLOOP covers by their
+// names, and isSubscription in package redis uses the documentation group.
 //
 // # Handlers
 //

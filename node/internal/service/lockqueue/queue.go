@@ -9,7 +9,8 @@ import (
 	"github.com/protocol7/snakes/node/internal/service/lockstate"
 )
 
-// Replica is the node's copy of the data. Package replication implements it and documents its methods.
+// Replica is the node's copy of the data. Package replication/internal/replica implements it and documents its
+// methods.
 type Replica interface {
 	NotifyKey(key string, changed chan struct{}) (stop func())
 	CheckCurrent() error

@@ -91,7 +91,8 @@ type SendFunc func(ctx context.Context, id string, request []byte) ([]byte, erro
 // budget. If budget becomes negative, it may stop, and its result is meaningless.
 type MatchFunc func(channel string, budget *int64) bool
 
-// Monitor measures the other members. Package replication documents its methods, none of which blocks.
+// Monitor measures the other members. Its methods do not block, and are documented in package
+// replication/internal/coordinator.
 type Monitor interface {
 	Ping()
 	Pace(id string) replication.Pace

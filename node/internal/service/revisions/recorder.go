@@ -21,7 +21,8 @@ import (
 // agreed time if the error is larger.
 const maxClockError = 2 * time.Second
 
-// Coordinator executes requests on the replicas. Package replication implements it and documents its methods.
+// Coordinator executes requests on the replicas. Package replication/internal/coordinator implements it and
+// documents its methods.
 type Coordinator interface {
 	access.Backend
 	CatchUp(ctx context.Context) error

@@ -13,7 +13,8 @@ import (
 // retryPause is how long AwaitCopies pauses after it has failed to reach a majority.
 const retryPause = 50 * time.Millisecond
 
-// CopyCounter counts the nodes that have a set of writes. Package replication documents its methods.
+// CopyCounter counts the nodes that have a set of writes. Its methods are documented in package
+// replication/internal/coordinator.
 type CopyCounter interface {
 	AcknowledgedWrites(ctx context.Context) (*seen.Set, error)
 	AwaitCopies(ctx context.Context, writes *seen.Set, need int) int
