@@ -102,7 +102,8 @@ func TestForgetIsAdvisedOnlyIfEnoughMembersCanAgree(t *testing.T) {
 	} {
 		all := views("a", "b:"+test.reports+"|w", "c:"+test.reports+"|w")
 		all[2].Members.Members[2].Progress = &client.Progress{Awaited: test.awaited}
-		p := Of(all, now).Problems[0]
+		problems := Of(all, now).Problems
+		p := problems[slices.IndexFunc(problems, func(p Problem) bool { return p.Code != CodeNoWrites })]
 		got := ""
 		if p.LastResort != nil {
 			got = p.LastResort.Command

@@ -186,7 +186,8 @@ func compareBools(a, b bool) int {
 
 // isWritable reports whether any responding node accepts writes.
 func (c *cluster) isWritable() bool {
-	return slices.ContainsFunc(c.responding, func(n *node) bool { return n.view.Writable }) && !c.isBlockedByLeave()
+	return slices.ContainsFunc(c.responding, func(n *node) bool { return n.view.Writable }) &&
+		c.hasSyncedMajority() && !c.isBlockedByLeave()
 }
 
 // isEstablished reports whether n has responded and has met the members that it knows.

@@ -13,26 +13,22 @@ type Service string
 const (
 	ReadsAndWrites Service = "reads and writes"
 	ReadsOnly      Service = "reads"
-	WritesOnly     Service = "writes" // too few members have caught up for reads
 	Nothing        Service = "nothing"
 )
 
 // service returns the service that the best node provides.
 func (c *cluster) service() Service {
-	reads := c.countReadable() >= c.bestView().Quorum
-	writes := c.isWritable()
 	switch {
-	case c.bestNode().staysOut():
+	case c.bestNode().staysOut() || !c.hasSyncedMajority():
 		return Nothing
-	case reads && writes:
+	case c.isWritable():
 		return ReadsAndWrites
-	case reads:
-		return ReadsOnly
-	case writes:
-		return WritesOnly
 	}
-	return Nothing
+	return ReadsOnly
 }
+
+// hasSyncedMajority reports whether enough members have caught up for reads, and for the first phase of writes.
+func (c *cluster) hasSyncedMajority() bool { return c.countReadable() >= c.bestView().Quorum }
 
 // failure describes which requests fail in a cluster that rejects writes.
 func (c *cluster) failure() string {
@@ -62,14 +58,6 @@ func (c *cluster) countWritable() int {
 	return max(0, c.bestView().Alive-c.badDisks().Count()-len(c.leavers()))
 }
 
-// describeService describes which requests succeed in a cluster that accepts writes.
-func (c *cluster) describeService() string {
-	if c.service() == WritesOnly {
-		return "Writes continue, but most reads fail, because too few members have caught up."
-	}
-	return "Reads and writes continue."
-}
-
 // tolerance describes how many more member failures the cluster can survive. ofAll is the phrase
 // that refers to the members, such as "of them".
 func (c *cluster) tolerance(ofAll string) string {
@@ -78,14 +66,8 @@ func (c *cluster) tolerance(ofAll string) string {
 	writable := c.countWritable()
 	what := "Reads and writes"
 	spare := min(readable, writable) - v.Quorum
-	switch {
-	case readable < v.Quorum: // reads fail already
+	if readable > writable {
 		what = "Writes"
-		spare = writable - v.Quorum
-	case readable > writable:
-		what = "Writes"
-	case readable < writable:
-		what = "Reads"
 	}
 	switch {
 	case v.Known == 1 && len(c.fleet.selectNodes((*node).isReplica)) > 0:

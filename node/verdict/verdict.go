@@ -183,7 +183,7 @@ func (c *cluster) summarize(v Verdict) string {
 	if len(c.members()) == 1 {
 		return what + "."
 	}
-	service := fmt.Sprintf("%s %s", c.describeService(), c.tolerance("of the members"))
+	service := "Reads and writes continue. " + c.tolerance("of the members")
 	return what + ". " + strings.Replace(service, "continue. Reads and writes ", "continue. They ", 1)
 }
 

@@ -156,7 +156,7 @@ func TestVerdictOfPictures(t *testing.T) {
 			"DEGRADED: c, which has not become a member yet, failed at " + since + ". Reads and writes continue. They stop if one of the members fails.",
 		}},
 		{"one catches up", []string{"a:++~|w", "b:++~|w", "c"}, []string{
-			"DEGRADED: c is catching up. Reads and writes continue. Reads stop if one more fails.",
+			"DEGRADED: c is catching up. Reads and writes continue. They stop if one more fails.",
 		}},
 		{"one drains", []string{"a:++d|w", "b:++d|w", "c"}, []string{
 			"DEGRADED: c has been draining since " + since + "; clients should use other nodes. Reads and writes continue. They continue if 1 of the members fails.",
@@ -324,7 +324,7 @@ func TestVerdictSaysWhenTooFewMembersCountForReads(t *testing.T) {
 	for i := range all[1:] {
 		all[i+1].Members.Unready = []client.Unready{{Check: "synced", Why: "it catches up"}}
 	}
-	want := "b: it catches up (and 1 other problem). Writes continue, but most reads fail, because too few members have caught up. Writes continue if 1 of the members fails."
+	want := "Reads and writes fail, because too few members have caught up."
 	if got := Of(all, now); got.Sentence != want {
 		t.Errorf("got %q, want %q", got.Sentence, want)
 	}
@@ -429,13 +429,13 @@ func TestVerdictSaysWhatWorks(t *testing.T) {
 		{[]string{"a:+++|w", "b:+++|w", "c:+++|w"}, "", ReadsAndWrites, "All 3 members are alive and serve reads and writes."},
 		{[]string{"a:+--|", "b", "c"}, "", Nothing, "Reads and writes fail: "},
 		{[]string{"a:+++|", "b:+++|", "c:+++|"}, "ff ", ReadsOnly, "Writes fail, but reads continue: "},
-		{[]string{"a:+~~|w", "b:+~~|w", "c:+~~|w"}, "", WritesOnly, "b is catching up (and 1 other problem). Writes continue, but most reads fail"},
+		{[]string{"a:+~~|w", "b:+~~|w", "c:+~~|w"}, "", Nothing, "Reads and writes fail, because too few members have caught up."},
 		{[]string{"a", "b"}, "", Nothing, "No node is responding."},
 	} {
 		all := views(row.picture...)
 		ail(all, row.disks)
 		for i := range all {
-			if m := &all[i].Members; i > 0 && row.want == WritesOnly {
+			if m := &all[i].Members; i > 0 && strings.Contains(row.picture[0], "~") {
 				m.Members[i].Progress = &client.Progress{}
 				m.Unready = []client.Unready{{Check: "synced", Why: all[i].Members.Self + " is catching up"}}
 			}
