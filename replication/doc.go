@@ -35,6 +35,8 @@
 //     A write that gets its version without one is optimistic.
 //   - shared round: one query and one batch of records for the writes of many keys. A write whose
 //     replies are unusual continues on its own.
+//   - offer: a record that carries its own probe or prepare message, which saves a round trip among three
+//     members. A peer takes or declines it. See [Offer].
 //   - root: the last plain write that a value derives from. See package version.
 //   - straggler: a call that is still in flight after its request has completed.
 //   - promise: as in Paxos, a replica's commitment not to accept records of a key below a given
@@ -99,6 +101,8 @@
 //     key takes effect at most once. Reads of a majority, writes and updates are then linearizable,
 //     unless clocks are far apart: a failed update whose ballot is more than FenceTime ahead can
 //     outlive its promises, and a write stamped below a collected tombstone is optimistic.
+//   - I15: no node stores the record of a write at a majority before a majority has confirmed its version
+//     or promised its ballot. The exception is a key whose version a majority has lost to corruption.
 //
 // # Layers
 //

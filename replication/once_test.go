@@ -205,22 +205,6 @@ func TestWriteWhoseProbeFailsHasNoEffect(t *testing.T) {
 	}
 }
 
-// Without a synced majority no probe can succeed. The write stays available, but if it meets a newer
-// record it can neither count that nor be stamped again.
-func TestWriteWithoutASyncedMajority(t *testing.T) {
-	inCluster(t, "abc", setup{}, func(t *testing.T, cl cluster) {
-		a := cl["a"]
-		a.members.live("c", false)
-		for _, n := range cl {
-			n.members.synced("b", false)
-		}
-		wantReceipt(t, a.mustPut(t, "k", "v", replication.LevelDefault), "2/3 missing node-c")
-		cl.put(t, "b", record("k", "newer", at(3600)))
-		_, err := a.Put(t.Context(), "k", []byte("w"), "", replication.LevelDefault)
-		wantWritten(t, err, replication.WrittenUnknown)
-	})
-}
-
 func TestWriteReplacesACorruptRecordFromTheFuture(t *testing.T) {
 	inCluster(t, "a", setup{}, func(t *testing.T, cl cluster) {
 		cl.put(t, "a", record("k", "old", at(3600)))

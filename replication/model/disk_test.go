@@ -251,8 +251,15 @@ func (v *volume) Get(key string) (replication.Record, error) {
 	return v.Memory.Get(key)
 }
 
-// Cached implements replication.Store: this one has no cache.
-func (v *volume) Cached(string) (record replication.Record, cached bool, err error) { return }
+// Cached implements replication.Store. Only an update of a cached record can be offered, so programs with offers
+// have a cache. It has misses, and none of the records while the network has no random faults.
+func (v *volume) Cached(key string) (record replication.Record, cached bool, err error) {
+	if !v.w.offers || !v.w.isFaulty() || v.w.draw(8) == 0 {
+		return record, false, nil
+	}
+	record, err = v.Get(key)
+	return record, true, err
+}
 
 // spoil makes the record of key unreadable, or readable again.
 func (v *volume) spoil(key string) {

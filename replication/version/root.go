@@ -47,6 +47,9 @@ func (v Version) AsRoot(newest Timestamp) Version {
 	return v
 }
 
+// IsInLaterTick reports whether v is as far above newest as [Version.AsRoot] would have put it.
+func (v Version) IsInLaterTick(newest Timestamp) bool { return v.Wall/tick > newest.Wall/tick }
+
 // IsPlainWrite reports whether v comes from [Version.AsRoot]. It is false for the plain writes
 // whose version stores a causal context instead.
 func (v Version) IsPlainWrite() bool { return v.isRooted() && v.Wall%2 == 0 }

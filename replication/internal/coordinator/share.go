@@ -21,6 +21,7 @@ import (
 type share struct {
 	record kv.Record
 	level  quorum.Level
+	offer  *kv.Offer // nil unless the record carries its first phase; see offer.go
 
 	// sent is the call that has carried the record, which is its message number index. It is nil if the
 	// record was not sent.
@@ -72,6 +73,7 @@ func (c *Coordinator) sendShares(shares []*share, options request.WriteOptions) 
 	records := make([]kv.Record, len(shares))
 	for i, s := range shares {
 		records[i] = s.record
+		records[i].Offer = s.offer
 		if levelOf(s) != options.Level {
 			options.Level = quorum.LevelQuorum
 		}

@@ -27,6 +27,8 @@ type Outcomes struct {
 // requests and requests after Close are not counted.
 type CoordinatorStats struct {
 	Puts, Deletes, Gets, Lists Outcomes
+	// OffersTaken, OffersDeclined and OffersUnknown count the writes that were sent together with their first phase.
+	OffersTaken, OffersDeclined, OffersUnknown uint64
 }
 
 // Stats returns the current request counts. It does not block.
@@ -34,11 +36,17 @@ func (c *Coordinator) Stats() CoordinatorStats {
 	return CoordinatorStats{
 		Puts: c.stats.puts.outcomes(), Deletes: c.stats.deletes.outcomes(),
 		Gets: c.stats.gets.outcomes(), Lists: c.stats.lists.outcomes(),
+		OffersTaken:    c.stats.offers[offerTaken].Load(),
+		OffersDeclined: c.stats.offers[offerDeclined].Load(),
+		OffersUnknown:  c.stats.offers[offerUnknown].Load(),
 	}
 }
 
 // requestStats holds the counters behind CoordinatorStats.
-type requestStats struct{ puts, deletes, gets, lists outcomeCounter }
+type requestStats struct {
+	puts, deletes, gets, lists outcomeCounter
+	offers                     [offerUnknown + 1]atomic.Uint64
+}
 
 // outcomeCounter holds the counters behind Outcomes.
 type outcomeCounter struct{ ok, unavailable, unknown, abandoned atomic.Uint64 }

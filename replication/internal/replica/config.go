@@ -105,6 +105,12 @@ type Config struct {
 	// Window returns how many small calls of one kind Peers sends to a node without waiting for a
 	// response, from 1 to MaxWindow. It must not block. nil means 1.
 	Window func(id string) int
+	// RoundTrip returns the shortest recent round trip to a node, or 0 if it is unknown. It must not block. nil
+	// means unknown.
+	RoundTrip func(id string) time.Duration
+	// Offers reports whether a write should be offered, normally by OfferCase.IsWorthwhile. It must return false
+	// unless Peers can carry Record.Offer to all members, and must not block. nil means never.
+	Offers func(kv.OfferCase) bool
 	// Transfers is where Peers reports the progress of large messages. nil means that it reports none.
 	Transfers *kv.Transfers
 	// Logger receives messages about pulls, repairs, tombstone collection, peer failures and clock
@@ -152,6 +158,12 @@ func (cfg Config) WithDefaults() Config {
 	}
 	if cfg.Window == nil {
 		cfg.Window = func(string) int { return 1 }
+	}
+	if cfg.RoundTrip == nil {
+		cfg.RoundTrip = func(string) time.Duration { return 0 }
+	}
+	if cfg.Offers == nil {
+		cfg.Offers = func(kv.OfferCase) bool { return false }
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now

@@ -3,7 +3,6 @@ package request
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/protocol7/snakes/replication/internal/kv"
@@ -20,21 +19,33 @@ type Probe struct {
 	// Newest has the highest timestamp that was reported for each key.
 	Newest []version.Timestamp
 	// Confirmed is true if a majority has replied. Newest is then at least the timestamp of every write
-	// that had completed when the probe started.
+	// that had completed when the probe started, except for the keys for which IsCorrupt is true.
 	Confirmed bool
-	// MaySend is true if the writes may be sent, even if their versions are not confirmed.
-	MaySend bool
+	// IsLost is true if ProbeCorrupt has found that a majority has lost the version of its key.
+	IsLost bool
+
+	corrupt map[int]bool // by the index of the key
 }
 
-// Probe runs a probe for keys. It returns at the deadline at the latest.
-func (s *Sender) Probe(keys []string, deadline time.Time) *Probe {
-	p := &Probe{
+func (s *Sender) newProbe(keys []string) *Probe {
+	return &Probe{
 		Request: s.NewRequest(OpGet, quorum.LevelQuorum),
 		keys:    keys,
 		Newest:  make([]version.Timestamp, len(keys)),
 	}
+}
+
+// Probe runs a probe for keys. It returns at the deadline at the latest.
+func (s *Sender) Probe(keys []string, deadline time.Time) *Probe {
+	p := s.newProbe(keys)
 	p.Confirmed = p.run(deadline)
-	p.MaySend = p.Confirmed || p.isDegraded()
+	return p
+}
+
+// ProbeSelf probes only this node, for writes that are offered. A peer that takes an offer completes the majority.
+func (s *Sender) ProbeSelf(keys []string) *Probe {
+	p := s.newProbe(keys)
+	p.Confirmed = p.askMemory(p)
 	return p
 }
 
@@ -47,10 +58,10 @@ func (p *Probe) run(deadline time.Time) (confirmed bool) {
 	defer p.Stop()
 	p.Deadline.At = deadline
 	for {
-		switch result := p.askOrHedge(ctx, p); {
-		case result == quorum.VoteWon:
+		switch p.askOrHedge(ctx, p) {
+		case quorum.VoteWon:
 			return true
-		case result == quorum.VoteLost, result == quorum.VoteStalled && p.isDegraded():
+		case quorum.VoteLost:
 			return false
 		}
 		if p.AwaitLevel(ctx, p.HandleReply) != nil {
@@ -59,62 +70,97 @@ func (p *Probe) run(deadline time.Time) (confirmed bool) {
 	}
 }
 
-// isDegraded reports whether a live replica can store writes but cannot serve the probe, because it
-// is catching up or has a corrupt record. The writes are then sent with unconfirmed versions, so
-// that they stay available.
-func (p *Probe) isDegraded() bool {
-	view := p.Quorum().View
-	isCatchingUp := func(m quorum.Member) bool { return m.Live && !m.Synced && view.Counts(m.ID) }
-	cannotServe := func(vote Vote) bool {
-		return errors.Is(vote.Err, kv.ErrNotReady) || errors.Is(vote.Err, kv.ErrDamaged)
+// IsCorrupt reports whether a replica could not report the version of key i. That key needs ProbeCorrupt, so that it
+// neither fails nor delays the others.
+func (p *Probe) IsCorrupt(i int) bool { return p.corrupt[i] }
+
+// ProbeCorrupt probes all members for a key that is corrupt on some of them. A write is how a client replaces such a
+// record, so the probe accepts the version in the index. If a majority has lost that too, it waits for the others.
+func (s *Sender) ProbeCorrupt(key string, deadline time.Time) *Probe {
+	p := s.newProbe([]string{key})
+	defer p.Stop()
+	p.Start()
+	p.Deadline.At = deadline
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	p.AskAll(func(vote *Vote) {
+		p.Go(vote, func(id string) Reply {
+			current, err := s.lookupInIndex(ctx, id, key)
+			return Reply{Outcomes: []kv.Outcome{{Current: current}}, Err: err}
+		})
+	})
+	for result := p.Result(); result != quorum.VoteWon && (result != quorum.VoteLost || p.HasPending()); {
+		if p.AwaitReply(ctx, p.HandleReply) != nil {
+			return p
+		}
+		result = p.Result()
 	}
-	return slices.ContainsFunc(view.Members, isCatchingUp) || slices.ContainsFunc(p.Votes, cannotServe)
+	p.Confirmed = p.Result() == quorum.VoteWon
+	p.IsLost = p.Quorum().HasMajority(func(member int) bool {
+		vote := p.VoteOf(member)
+		return vote != nil && errors.Is(vote.Err, kv.ErrDamaged)
+	})
+	return p
 }
 
-// FailLike marks the replicas that have failed a probe as failed for the same reason.
+// lookupInIndex returns the metadata of key on a replica, even if its record is corrupt, and zero if there is no
+// record. The error is kv.ErrDamaged if the index lacks the version too.
+func (s *Sender) lookupInIndex(ctx context.Context, id, key string) (current kv.Meta, err error) {
+	if s.IsSelf(id) {
+		current, err = s.Replica.Lookup(key)
+	} else {
+		current, err = kv.Await(ctx, func(answer func(kv.Meta, error)) kv.Call {
+			return s.Peers.BeginLookup(id, key, answer)
+		})
+	}
+	if errors.Is(err, kv.ErrNotFound) {
+		return kv.Meta{}, nil
+	}
+	if !errors.Is(err, kv.ErrDamaged) {
+		return current, err
+	}
+	var found kv.RangeResult
+	if span := (kv.Span{Prefix: key, Limit: 1}); s.IsSelf(id) {
+		found, err = s.Replica.Range(span)
+	} else {
+		found, err = s.Peers.Range(ctx, id, span)
+	}
+	if err != nil {
+		return kv.Meta{}, err
+	}
+	if len(found.Entries) == 0 || found.Entries[0].Key != key {
+		return kv.Meta{}, kv.ErrDamaged
+	}
+	return found.Entries[0].Meta, nil
+}
+
+// FailLike marks the replicas that have failed a probe, or were not synced for it, as failed for the same reason.
 func (r *Request) FailLike(p *Probe) {
 	for i := range r.Votes {
-		if probed := p.voteByID(r.Votes[i].ID); probed != nil && probed.Err != nil {
-			r.Votes[i].SetResult(probed.Err)
+		vote := &r.Votes[i]
+		m, _ := p.view.Member(vote.ID)
+		if probed := p.voteByID(vote.ID); probed != nil && probed.Err != nil {
+			vote.SetResult(probed.Err)
+		} else if !p.Confirmed && m.Live && !m.Synced && p.view.Counts(m.ID) {
+			vote.SetResult(kv.ErrCatchingUp)
 		}
 	}
 }
 
 // AskLocal implements Query.
 func (p *Probe) AskLocal(string) Reply {
-	store := p.sender.Replica.Store
 	outcomes := make([]kv.Outcome, len(p.keys))
 	for i, key := range p.keys {
-		o := &outcomes[i]
-		o.Current, o.Err = store.Lookup(key)
-		if !errors.Is(o.Err, kv.ErrDamaged) {
-			continue
-		}
-		// The index still has the version of a corrupt record, and a write is how a client replaces it.
-		found, err := store.Range(kv.Span{Prefix: key, Limit: 1})
-		if err == nil && len(found.Entries) == 1 && found.Entries[0].Key == key {
-			o.Current = found.Entries[0].Meta
-			o.Err = nil
-		}
+		outcomes[i].Current, outcomes[i].Err = p.sender.Replica.Store.Lookup(key)
 	}
-	return Reply{Outcomes: outcomes, Err: firstFailure(outcomes)}
+	return Reply{Outcomes: outcomes, Err: firstNotReady(outcomes)}
 }
 
 // AskCache implements Query. The index of the store is always in memory.
 func (p *Probe) AskCache() (got Reply, known bool) { return p.AskLocal(""), true }
 
 // AskPeer implements Query.
-func (p *Probe) AskPeer(_ context.Context, vote *Vote) { p.lookupAll(vote, p.keys, firstFailure) }
-
-// firstFailure returns the first error of a lookup. A key without a record is not an error.
-func firstFailure(outcomes []kv.Outcome) error {
-	for i := range outcomes {
-		if err := outcomes[i].Err; err != nil && !errors.Is(err, kv.ErrNotFound) {
-			return err
-		}
-	}
-	return nil
-}
+func (p *Probe) AskPeer(_ context.Context, vote *Vote) { p.LookupAll(vote, p.keys) }
 
 // HandleReply implements Query.
 func (p *Probe) HandleReply(vote *Vote, got Reply) {
@@ -123,9 +169,17 @@ func (p *Probe) HandleReply(vote *Vote, got Reply) {
 		return
 	}
 	for i := range got.Outcomes {
-		if t := got.Outcomes[i].Current.Version.Timestamp; t.Compare(p.Newest[i]) > 0 {
+		o := &got.Outcomes[i]
+		if t := o.Current.Version.Timestamp; t.Compare(p.Newest[i]) > 0 {
 			p.Newest[i] = t
 		}
+		if o.Err == nil || errors.Is(o.Err, kv.ErrNotFound) {
+			continue
+		}
+		if p.corrupt == nil {
+			p.corrupt = make(map[int]bool)
+		}
+		p.corrupt[i] = true
 	}
 }
 

@@ -44,6 +44,14 @@ var drawRecord = rapid.Custom(func(t *rapid.T) replication.Record {
 		r.Value = rapid.SliceOf(rapid.Byte()).Draw(t, "value")
 		r.Ends = drawEnds.Draw(t, "ends")
 	}
+	if rapid.Bool().Draw(t, "offered") {
+		r.Offer = &replication.Offer{From: idA}
+		for _, v := range []*version.Version{&r.Offer.Ballot, &r.Offer.Base} {
+			if rapid.Bool().Draw(t, "has version") {
+				*v = drawVersion(t)
+			}
+		}
+	}
 	return r
 })
 
@@ -264,5 +272,15 @@ func TestErrorsKeepTheirIdentityFromOneNodeToAnother(t *testing.T) {
 	}
 	if got, _ := decode(codeError, appendText(appendText(nil, "of a later release"), "text")); !errors.Is(got, errkind.ErrInternal) || got.Error() != "text" {
 		t.Errorf("unknown kind: got %v, want an internal error with its text", got)
+	}
+}
+
+// A coordinator that took a declined offer for any other rejection would send the record without its offer.
+func TestCodeErrorKeepsADeclinedOfferApartFromAPromise(t *testing.T) {
+	for sent, isDeclined := range map[error]bool{replication.ErrDeclined: true, &replication.FencedError{}: false} {
+		got, err := decode(codeError, encode(codeError, sent))
+		if err != nil || !errors.Is(got, replication.ErrFenced) || errors.Is(got, replication.ErrDeclined) != isDeclined {
+			t.Errorf("%v: got %#v, %v at the other end", sent, got, err)
+		}
 	}
 }

@@ -121,10 +121,14 @@ func keysSize(keys []string) int {
 	return size
 }
 
-// codeState encodes or decodes a record's deletion flag and optional expiry time.
-func codeState(c *codec, deleted *bool, expiresAt *int64) {
+// codeState encodes or decodes a record's deletion flag and optional expiry time. isOffered is nil for metadata.
+func codeState(c *codec, deleted *bool, expiresAt *int64, isOffered *bool) {
 	expires := *expiresAt != 0
-	codeFlags(c, deleted, &expires)
+	if isOffered == nil {
+		codeFlags(c, deleted, &expires)
+	} else {
+		codeFlags(c, deleted, &expires, isOffered)
+	}
 	if !expires {
 		return
 	}
@@ -136,7 +140,7 @@ func codeState(c *codec, deleted *bool, expiresAt *int64) {
 
 func codeMeta(c *codec, m *replication.Meta) {
 	codeVersion(c, &m.Version)
-	codeState(c, &m.Deleted, &m.Ends)
+	codeState(c, &m.Deleted, &m.Ends, nil)
 	codeNumber(c, &m.Size, math.MaxInt64)
 	c.check(m.Valid)
 }
@@ -145,10 +149,33 @@ func codeRecord(c *codec, r *replication.Record) {
 	c.grow(recordSize(r))
 	codeText(c, &r.Key, replication.MaxKeyBytes)
 	codeVersion(c, &r.Version)
-	codeState(c, &r.Deleted, &r.Ends)
+	isOffered := r.Offer != nil
+	codeState(c, &r.Deleted, &r.Ends, &isOffered)
+	if isOffered {
+		codeOffer(c, r)
+	}
 	codeContentType(c, &r.ContentType)
 	codeBytes(c, &r.Value)
 	c.check(r.ValidForAll)
+}
+
+// codeOffer encodes or decodes the offer of r. A node without offers rejects the flag that announces one, so it never
+// stores the record unchecked.
+func codeOffer(c *codec, r *replication.Record) {
+	if !c.writing {
+		r.Offer = new(replication.Offer)
+	}
+	o := r.Offer
+	codeText(c, &o.From, maxStamp)
+	hasBallot := !o.Ballot.IsZero()
+	hasBase := !o.Base.IsZero()
+	codeFlags(c, &hasBallot, &hasBase)
+	if hasBallot {
+		codeVersion(c, &o.Ballot)
+	}
+	if hasBase {
+		codeVersion(c, &o.Base)
+	}
 }
 
 // writes is the request type of opWrite.
@@ -206,7 +233,11 @@ const (
 
 // recordSize returns an upper bound for the encoded size of a record.
 func recordSize(r *replication.Record) int {
-	return minRecord + 3*maxNumber + len(r.Key) + len(r.ContentType) + len(r.Value)
+	size := minRecord + 3*maxNumber + len(r.Key) + len(r.ContentType) + len(r.Value)
+	if r.Offer != nil {
+		size += keySize(r.Offer.From) + 1 + 2*version.Size
+	}
+	return size
 }
 
 func recordsSize(records []replication.Record) int {
@@ -261,7 +292,7 @@ type remoteError struct {
 
 func newRemoteError(name, text string) error {
 	e := &remoteError{text, errkind.ErrorByWireName(name)}
-	if errors.Is(e.cause, replication.ErrFenced) {
+	if errors.Is(e.cause, replication.ErrFenced) && !errors.Is(e.cause, replication.ErrDeclined) {
 		e.cause = replication.ParseFenced(text)
 	}
 	return e

@@ -35,7 +35,7 @@ func compact(r replication.Record) compactRecord {
 		return compactRecord{record: r}
 	}
 	return compactRecord{
-		record: replication.Record{Key: r.Key, Version: r.Version, Ends: r.Ends},
+		record: replication.Record{Key: r.Key, Version: r.Version, Ends: r.Ends, Offer: r.Offer},
 		base:   r.Base.Version,
 		size:   int64(len(r.Value)),
 	}
@@ -43,7 +43,8 @@ func compact(r replication.Record) compactRecord {
 
 func codeCompactRecord(c *codec, r *compactRecord) {
 	hasBase := !r.base.IsZero()
-	codeFlags(c, &hasBase)
+	isOffered := hasBase && r.record.Offer != nil // a whole record has its own flag
+	codeFlags(c, &hasBase, &isOffered)
 	if !hasBase {
 		codeRecord(c, &r.record)
 		return
@@ -53,6 +54,9 @@ func codeCompactRecord(c *codec, r *compactRecord) {
 	codeNumber(c, &r.record.Ends, math.MaxInt64)
 	codeVersion(c, &r.base)
 	codeNumber(c, &r.size, maxPeerBody)
+	if isOffered {
+		codeOffer(c, &r.record)
+	}
 	c.check(r.record.ValidForAll)
 }
 

@@ -155,3 +155,23 @@ func TestTheEncodingOfARenewal(t *testing.T) {
 		t.Errorf("got %v for renewals above the size limit, want ErrBadMessage", err)
 	}
 }
+
+func TestRenewalKeepsItsOffer(t *testing.T) {
+	renewal := renewalOf(session(2), 3)
+	renewal.Offer = &replication.Offer{From: idA, Ballot: someVersion(4), Base: someVersion(2)}
+	for stored, ops := range map[uint64][]string{2: {"renew"}, 1: {"renew", "write"}} {
+		r := newRenewingPair(t, newPair(t), session(stored))
+		var got *replication.Offer
+		r.replica.write = func(records []replication.Record) []replication.Outcome {
+			got = records[0].Offer
+			return []replication.Outcome{{Err: replication.ErrDeclined}}
+		}
+		outcomes, err := r.asking.Write(within(t, time.Minute), idB, []replication.Record{renewal})
+		if err != nil || !errors.Is(outcomes[0].Err, replication.ErrDeclined) || !slices.Equal(r.ops, ops) {
+			t.Errorf("got %+v, %v after %v, want a declined offer after %v", outcomes, err, r.ops, ops)
+		}
+		if !cmp.Equal(got, renewal.Offer) {
+			t.Errorf("%v: the peer got the offer %+v, want %+v", ops, got, renewal.Offer)
+		}
+	}
+}

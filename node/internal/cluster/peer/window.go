@@ -22,6 +22,8 @@ const (
 	delayLifetime = time.Second
 	// delayWeight is the number of lookups in the moving average of the delay.
 	delayWeight = 16
+	// minSamples is the number of round trips from which the shortest one stands for the link, even on a busy machine.
+	minSamples = 4
 	// windowBytes limits the batches that share a window. Larger ones are limited by bandwidth instead of latency.
 	windowBytes = 256 << 10
 )
@@ -40,6 +42,7 @@ type window struct {
 	periodStart      time.Time
 	delay            time.Duration
 	lookedUpAt       time.Time
+	samples          int
 }
 
 // observe records the round trip of a request that usually waits for no disk. Only lookups, which include prepare
@@ -54,6 +57,7 @@ func (w *window) observe(took time.Duration, isLookup bool, now time.Time) {
 		}
 		w.recent = took
 	}
+	w.samples++
 	w.recent = min(w.recent, took)
 	w.shortest = min(cmp.Or(w.shortest, took), took)
 	if isLookup {
@@ -88,6 +92,26 @@ func (p *Client) Window(id string) int {
 	}
 	defer p.running.Done()
 	return l.window.size(time.Now())
+}
+
+// roundTrip returns the shortest round trip, or 0 if there are too few samples.
+func (w *window) roundTrip() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.samples < minSamples {
+		return 0
+	}
+	return w.shortest
+}
+
+// ShortestRoundTrip implements replication.Config.RoundTrip.
+func (p *Client) ShortestRoundTrip(id string) time.Duration {
+	l, err := p.linkTo(id)
+	if err != nil {
+		return 0
+	}
+	defer p.running.Done()
+	return l.window.roundTrip()
 }
 
 // observeRoundTrip records a request to node id that has just succeeded.

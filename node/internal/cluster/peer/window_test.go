@@ -75,3 +75,16 @@ func TestOnlySmallWritesOfDifferentKeysShareTheWindow(t *testing.T) {
 		})
 	}
 }
+
+func TestWindowReportsTheShortestOfSeveralRoundTrips(t *testing.T) {
+	var w window
+	for i, took := range []time.Duration{9 * time.Millisecond, 2 * time.Millisecond, 7 * time.Millisecond, time.Second} {
+		if got := w.roundTrip(); got != 0 {
+			t.Errorf("got %v after %d samples, want no estimate", got, i)
+		}
+		w.observe(took, false, time.Now())
+	}
+	if got := w.roundTrip(); got != 2*time.Millisecond {
+		t.Errorf("got %v, want 2ms", got)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/protocol7/snakes/membership/roster"
@@ -104,11 +105,22 @@ type peers struct{ from *process }
 
 func (n peers) BeginWrite(id string, records []replication.Record, until time.Time, done func(outcomes, error)) replication.Call {
 	n.from.w.count("write calls")
+	// A declined offer can be taken when it arrives again, so its duplicates set Outcome.Twice, as in package peer.
+	isOffered := records[0].Offer != nil
+	isTwice := isOffered && n.from.w.strikes(10)
+	if isOffered {
+		n.from.w.count("offers")
+	}
+	var hasArrived atomic.Bool
 	return begin(n.from, id, until, done, func(to *process) (outcomes, error) {
-		if n.from.losesWrites.Load() {
+		if n.from.losesWrites.Load() || hasArrived.Swap(true) && isOffered && !isTwice {
 			return nil, errRefused
 		}
-		return to.Replica.Write(records), nil
+		written := to.Replica.Write(records)
+		for i := range written {
+			written[i].Twice = isTwice
+		}
+		return written, nil
 	})
 }
 

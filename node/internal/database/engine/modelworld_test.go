@@ -55,6 +55,7 @@ type world struct {
 	syncTime  atomic.Int64 // is added to each write of records
 	latency   atomic.Int64 // is added to each message
 	window    atomic.Int64 // of all links; above 1, it allows direct reads
+	offers    atomic.Bool  // see withOffers
 	// hasSlowSyncs is what all stores report. It allows direct reads on short links.
 	hasSlowSyncs  atomic.Bool
 	background    sync.WaitGroup

@@ -139,6 +139,8 @@ var kinds = []Kind{
 	newKind(replication.ErrNotFound, "not-found", NotFound, "not-found", "Not found", "The key does not exist."),
 	newKind(replication.ErrDamaged, "damaged", Internal, "internal", "Record damaged",
 		"The record of this key is corrupt on this node. Read it from another member."),
+	newKind(replication.ErrDeclined, "declined", Unavailable, "not-ready", "Key is being written",
+		"Another client is writing this key. Retry the request."),
 	newKind(replication.ErrFenced, "fenced", Unavailable, "not-ready", "Key is being written",
 		"Another client is making a conditional write to this key. Retry the request."),
 	newKind(replication.ErrClusterTimeUnknown, "timeless", Unavailable, "not-ready", "Cluster time is unknown",

@@ -64,10 +64,12 @@ type (
 	fakeStore       fake
 )
 
-func (f *fakeMembers) Snapshot() *membership.Snapshot               { return &f.snapshot }
-func (f *fakeMembers) Stats() membership.Stats                      { return f.members }
-func (f *fakePort) Stats() transport.Stats                          { return f.port }
-func (f *fakeCoordinator) Stats() replication.CoordinatorStats      { return f.requests }
+func (f *fakeMembers) Snapshot() *membership.Snapshot          { return &f.snapshot }
+func (f *fakeMembers) Stats() membership.Stats                 { return f.members }
+func (f *fakePort) Stats() transport.Stats                     { return f.port }
+func (f *fakeCoordinator) Stats() replication.CoordinatorStats { return f.requests }
+func (*fakeCoordinator) Readable() error                       { return nil }
+
 func (f *fakeCoordinator) Writable() error                          { return f.refusal }
 func (f *fakeCoordinator) ConflictStats() replication.ConflictStats { return f.losers }
 func (f *fakeMonitor) Skew() error                                  { return f.skew }

@@ -24,10 +24,11 @@ type Sources struct {
 		Stats() membership.Stats
 	}
 	Port interface{ Stats() transport.Stats }
-	// Coordinator serves requests for keys. Its Writable returns nil if a plain PUT would succeed.
+	// Coordinator serves requests for keys. A plain PUT needs both Writable and Readable to return nil.
 	Coordinator interface {
 		Stats() replication.CoordinatorStats
 		Writable() error
+		Readable() error
 		ConflictStats() replication.ConflictStats
 		Pace(id string) replication.Pace
 	}
@@ -152,7 +153,7 @@ func (s Sources) writeNode(w metricWriter, snapshot *membership.Snapshot) {
 	w.writeGauge("node_ready", "1 if the node is ready, as reported by GET /-/ready.", fromBool(s.Ready()))
 	w.writeGauge("node_synced", "1 if the node has caught up with the other members.", fromBool(self.Synced))
 	w.writeGauge("node_writable", "1 if a PUT at the default consistency level can succeed.",
-		fromBool(s.Coordinator.Writable() == nil))
+		fromBool(s.Coordinator.Writable() == nil && s.Coordinator.Readable() == nil))
 	w.writeGauge("clock_agrees", "1 if the wall clock is close to the median of the other members' clocks.",
 		fromBool(s.Monitor.Skew() == nil))
 	if lifetime := s.Certificate(); lifetime != nil {
@@ -264,6 +265,13 @@ func (s Sources) writeRequests(w metricWriter) {
 					"unknown (may have been written) or abandoned (canceled by the client).",
 				count, "op", op, "outcome", outcome)
 		}
+	}
+	for result, count := range map[string]uint64{
+		"taken": stats.OffersTaken, "declined": stats.OffersDeclined, "unknown": stats.OffersUnknown,
+	} {
+		w.writeCounter("offers_total", "Writes that tried to complete in one round trip, by result: "+
+			"taken, declined (repeated with two round trips) or unknown (a member did not respond).",
+			count, "result", result)
 	}
 }
 
