@@ -54,6 +54,8 @@ e2e_cpu='
   test/ui:Page
   test/bench
   test/programs
+  cmd/snakes:BeyondTheSample
+  node
 '
 
 e2e_wait='

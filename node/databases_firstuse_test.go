@@ -297,13 +297,14 @@ func TestCopyIntoDatabaseZeroKeepsTheOriginalKeys(t *testing.T) {
 
 func TestCopyIntoDatabaseZeroMustFitOnEveryMember(t *testing.T) {
 	t.Parallel()
+	const limit = 30_000
 	a := run(t, Config{Name: "a", AnyKeys: true})
 	small := newNode(Config{Name: "small", Data: t.TempDir(), Bind: loopback, AnyKeys: true, Join: []string{a.Address()}})
-	small.budget.Index = smallIndex
+	small.budget.Index = limit
 	cluster.Must(t, small.open(t.Context()))
 	b := started(t, small)
 	nodetest.Await(t, "two members", func() bool { return b.status.Ready() == nil && b.membership.Snapshot().Known() == 2 })
-	for i := 0; b.store.IndexMemory().Used < smallIndex*3/4; i++ {
+	for i := 0; b.store.IndexMemory().Used < limit*3/4; i++ {
 		a.AwaitResponse(t, http.MethodPut, fmt.Sprintf("/k%0200d", i), "value", "201")
 	}
 	a.AwaitResponse(t, http.MethodPut, "/-/databases/0?copy=1&force=1", "", "does not fit: small lacks")
@@ -314,7 +315,7 @@ func TestCopyIntoDatabaseZeroMustFitOnEveryMember(t *testing.T) {
 
 func TestDroppingACopyThatLacksMemoryFreesThatMemory(t *testing.T) {
 	t.Parallel()
-	const limit = 1 << 20
+	const limit = 512 << 10 // holds more keys than one batch of the copy
 	opened := newNode(Config{Data: t.TempDir(), Bind: loopback, AnyKeys: true, TombstoneAge: time.Second})
 	opened.budget.Index = limit
 	cluster.Must(t, opened.open(t.Context()))

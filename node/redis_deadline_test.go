@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -64,11 +65,21 @@ func backupOf(t *testing.T, keys ...string) string {
 	return file.String()
 }
 
-// TestNoPausedWriteTakesEffectLate pauses a node for ten seconds at each step of each kind of write. The
-// client disconnects, and eight seconds into the pause another client overwrites or deletes the keys through
-// another node. Nothing that the first node does afterwards may change them.
+// isSampledWrite selects a plain write and an update over each protocol.
+func isSampledWrite(name string) bool {
+	return slices.Contains([]string{"PUT", "PUT if present", "SET", "transaction"}, name)
+}
+
+// The e2e tier covers all other kinds of write.
 func TestNoPausedWriteTakesEffectLate(t *testing.T) {
 	t.Parallel()
+	testPausedWrites(t, isSampledWrite)
+}
+
+// testPausedWrites pauses a node for ten seconds at each step of each selected kind of write. The client
+// disconnects, and eight seconds into the pause another client overwrites or deletes the keys through another
+// node. Nothing that the first node does afterwards may change them.
+func testPausedWrites(t *testing.T, isSelected func(name string) bool) {
 	const setIfMissing = `"if redis.call('get', KEYS[1]) ~= '1' then redis.call('set', KEYS[1], 2) end"`
 	for _, test := range []struct {
 		name, request string
@@ -127,6 +138,9 @@ func TestNoPausedWriteTakesEffectLate(t *testing.T) {
 		{"FLUSHDB", redisRequest("FLUSHDB"), "- - -"},
 		{"FLUSHALL", redisRequest("FLUSHALL"), "- - -"},
 	} {
+		if !isSelected(test.name) {
+			continue
+		}
 		t.Run(test.name, func(t *testing.T) {
 			for value, want := range map[string]string{"7": "7 7 7", "-": "- - -"} {
 				overwrite := func(t *testing.T, n *pausableNode) { setAll(t, n, test.request, value, pausedKeys...) }

@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -48,6 +49,22 @@ func (m withoutLeaks) Run() int {
 // patience is the timeout for a script's wait on a background process.
 const patience = 30 * time.Second
 
+// isE2EScript reports whether only the e2e tier runs a script. Each command of a script starts a process, so the
+// default tier omits most scripts with many commands, and those that generate load.
+func isE2EScript(name string) bool {
+	return slices.Contains([]string{
+		"authority", "backupchoice", "backupdatabases", "backupdestinations", "bench", "check", "dbdamage", "dbzero",
+		"environment", "import", "importprefix", "redisdir", "restorelocks", "restorelost", "restoreone", "rotation",
+		"secret", "servers", "storedtokens", "tokenchanges", "typed", "unreachable", "usage",
+	}, name)
+}
+
+func TestScripts(t *testing.T) {
+	runScripts(t, func(name string) bool { return !isE2EScript(name) })
+}
+
+// runScripts runs the selected scripts in testdata.
+//
 // The scripts share two nodes. SNAKES_SERVER is a single-node cluster, and JOINING has a seed that
 // never responds. They can use these additional commands:
 //
@@ -66,11 +83,16 @@ const patience = 30 * time.Second
 // await NAME CODE: waits for the process to exit. Its output becomes stderr.
 //
 // rmdir DIRECTORY: removes an empty directory.
-func TestScripts(t *testing.T) {
+func runScripts(t *testing.T, isSelected func(name string) bool) {
+	files, err := filepath.Glob(filepath.Join("testdata", "*.txtar"))
+	cluster.Must(t, err)
+	files = slices.DeleteFunc(files, func(file string) bool {
+		return !isSelected(strings.TrimSuffix(filepath.Base(file), ".txtar"))
+	})
 	serverURL := startNode(t, node.Config{Data: filepath.Join(t.TempDir(), "one"), Name: "one"})
 	joining := startNode(t, node.Config{Data: filepath.Join(t.TempDir(), "two"), Name: "two", Join: []string{"127.0.0.1:1"}})
 	testscript.Run(t, testscript.Params{
-		Dir:                 "testdata",
+		Files:               files,
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("SNAKES_SERVER", serverURL)
