@@ -191,6 +191,8 @@ snakes_peer_last_exchange_timestamp_seconds{peer="b"} 1.7e+09`},
 			Deletes: replication.Outcomes{OK: 5, Unavailable: 6, Unknown: 7, Abandoned: 8},
 			Gets:    replication.Outcomes{OK: 9, Unavailable: 10, Abandoned: 11},
 			Lists:   replication.Outcomes{OK: 12, Unavailable: 13, Abandoned: 14},
+
+			OffersTaken: 15, OffersDeclined: 16, OffersUnknown: 17,
 		}
 	}, `
 snakes_quorum_requests_total{op="put",outcome="ok"} 1
@@ -206,7 +208,10 @@ snakes_quorum_requests_total{op="get",outcome="too_few"} 10
 snakes_quorum_requests_total{op="get",outcome="abandoned"} 11
 snakes_quorum_requests_total{op="list",outcome="ok"} 12
 snakes_quorum_requests_total{op="list",outcome="too_few"} 13
-snakes_quorum_requests_total{op="list",outcome="abandoned"} 14`},
+snakes_quorum_requests_total{op="list",outcome="abandoned"} 14
+snakes_offers_total{result="taken"} 15
+snakes_offers_total{result="declined"} 16
+snakes_offers_total{result="unknown"} 17`},
 	{"this node catches up", func(f *fake) {
 		f.sync = replication.SyncStats{
 			Complete: 1, Incomplete: 2, Failed: 3, Records: 4, Bytes: 5, LastComplete: time.Unix(1700000000, 0),
