@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
+	"net/textproto"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -172,4 +174,31 @@ func TestRestoreWaitsWhileTheNodeReportsProgress(t *testing.T) {
 	}))
 	defer slow.Close()
 	r.run(slow.URL, "", "restore", file, "--timeout", "2s")
+}
+
+func TestRestoreReportsProgressToClientsThatAskForIt(t *testing.T) {
+	t.Parallel()
+	r := &customerRun{T: t}
+	server := r.start("source")
+	r.run(server, "", "put", "key", "x")
+	backup := r.get(server + "/-/backup")
+	for prefer, wantsReports := range map[string]bool{"processing": true, "": false} {
+		isReported := false
+		ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+			Got1xxResponse: func(code int, _ textproto.MIMEHeader) error {
+				isReported = isReported || code == http.StatusProcessing
+				return nil
+			},
+		})
+		request, err := http.NewRequestWithContext(ctx, http.MethodPost, server+"/-/restore", strings.NewReader(backup))
+		cluster.Must(t, err)
+		request.Header.Set("Expect", "100-continue")
+		request.Header.Set("Prefer", prefer)
+		response, err := http.DefaultClient.Do(request)
+		cluster.Must(t, err)
+		response.Body.Close()
+		if response.StatusCode != http.StatusOK || isReported != wantsReports {
+			t.Errorf("Prefer: %s: got %s, and progress reports: %t", prefer, response.Status, isReported)
+		}
+	}
 }
