@@ -29,7 +29,8 @@
 //
 // Whether a request must succeed depends on the faults at that time, so every server is polled for
 // its view of the members. A rejected or late request is a violation only if a majority that
-// includes its server was available throughout. A rejection for overload or lack of space never is.
+// includes its server was available throughout. A rejection for overload or lack of space never is. Nor is
+// the unknown outcome of a write that loses the first race for a key while one of three members is failing.
 //
 // All keys share one alphanumeric prefix and are deleted at the end. Memory and disk space are
 // bounded by the length of a round, not of the run.

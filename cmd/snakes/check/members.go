@@ -60,6 +60,7 @@ type failure struct {
 	history.Operation
 	from, to time.Time
 	inOutage bool // see history.Outage
+	isRace   bool // see isFirstRace
 }
 
 // observer polls all servers for the members, and uses their views to decide which failed requests
@@ -253,7 +254,9 @@ func (b *observer) recordOperations(began time.Time, operations ...history.Opera
 		// cannot disprove a lack of space, which may start and end between two polls.
 		isExcused := o.Setting != "d" || o.Overloaded || o.Status == http.StatusInsufficientStorage
 		if !isExcused && len(b.failures) < maxFailures {
-			b.failures = append(b.failures, failure{Operation: o, from: began.Add(o.Start), to: began.Add(o.End)})
+			b.failures = append(b.failures, failure{
+				Operation: o, from: began.Add(o.Start), to: began.Add(o.End), isRace: isFirstRace(o, operations),
+			})
 		}
 	}
 }
@@ -364,6 +367,9 @@ func (b *observer) mustServe(f failure) bool {
 				return false
 			}
 		}
+	}
+	if f.isRace && known == 3 && len(absent) > 0 {
+		return false
 	}
 	return seen && len(absent) <= (known-1)/2
 }
