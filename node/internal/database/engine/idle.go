@@ -7,8 +7,12 @@ import (
 	"github.com/protocol7/snakes/node/internal/database/store"
 )
 
-// An idle lane gets one in slowTick ticks.
-const slowTick = int(dormantPause / TickInterval)
+const (
+	// An idle lane gets one in slowTick ticks.
+	slowTick = int(dormantPause / TickInterval)
+	// lastRecordTicks is how long a lane keeps its last head in encoded form. No ballot is kept for longer.
+	lastRecordTicks = 10
+)
 
 // handleTick does the periodic work on the memory of the lane.
 func (l *lane) handleTick() {
@@ -22,6 +26,9 @@ func (l *lane) handleTick() {
 	l.headTicks++
 	if !l.writeBacks.isIdle() {
 		l.headTicks = 0
+	}
+	if l.headTicks > lastRecordTicks {
+		l.series.ReleaseRecord()
 	}
 	if !l.writeBacks.isIdle() || !l.releases.isEmpty() || l.sighting.head != nil || l.exclusive != nil {
 		l.noteActivity()
