@@ -35,6 +35,7 @@ func (n *Node) createDatabases() error {
 			HasSlowSyncs:     func() bool { return n.hasSlowSyncs() },
 			CacheBytes:       n.budget.Databases / 2,
 			WorkBytes:        n.budget.Databases / 2,
+			BatchBytes:       n.budget.Bodies / 4,
 			MaxValue:         n.cfg.MaxValue,
 			AllowsLarge:      n.largestValue() > n.cfg.MaxValue,
 			MinOmitted:       replication.MinRenewalBytes,

@@ -308,6 +308,8 @@ func TestHTTPRequestsAreForwarded(t *testing.T) {
 		r.admin[0].Want("persist "+key, "1")
 		send("DELETE", "", "", "20", "If-Match", send("GET", "", "", "200 14"))
 		send("GET", "", "", "404")
+		large := strings.Repeat("v", 1<<20)
+		send("DELETE", "", "", "20", "If-Match", send("PUT", "", large, "20", "If-Match", send("PUT", "", large, "20")))
 		return len(wasForwarded) == step || t.Failed()
 	})
 }

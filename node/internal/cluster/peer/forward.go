@@ -7,8 +7,11 @@ import (
 	"github.com/protocol7/snakes/replication"
 )
 
+// maxForward is the maximum size of a batch. Until the cluster has membership.LargeBatches, it is maxRequest.
+const maxForward = 4 << 20
+
 // opForward carries the transactions that a node forwards to the owner of a database.
-var opForward = newMessage("forward", codeBytes, maxRequest, codeForwarded, maxRequest)
+var opForward = newMessage("forward", codeBytes, maxForward, codeForwarded, maxRequest)
 
 // forwarded is the response of opForward.
 type forwarded struct {

@@ -31,3 +31,13 @@ func TestForwardFailsIfItsMessageMayHaveArrivedTwice(t *testing.T) {
 		t.Errorf("after a retry, got %v, want ErrResponseLost", err)
 	}
 }
+
+func TestForwardCarriesABatchOfThreeLargeValues(t *testing.T) {
+	p := newPiping(t, func(config *ServerConfig) {
+		config.Forwarded = func(message []byte) ([]byte, error) { return message[len(message)-1:], nil }
+	})
+	batch := append(make([]byte, 3<<20), '!')
+	if got, err := p.asking.Forward(t.Context(), idB, batch); string(got) != "!" || err != nil {
+		t.Errorf("got %q, %v, want the last byte", got, err)
+	}
+}

@@ -26,6 +26,8 @@ type Config struct {
 	// CacheBytes limits the values and pages that all lanes keep between rounds. WorkBytes is the memory for
 	// large transactions.
 	CacheBytes, WorkBytes int64
+	// BatchBytes limits the batches with large values that this node runs for others. It may be 0.
+	BatchBytes int64
 	// MaxValue is the maximum size of a value.
 	MaxValue int64
 	// AllowsLarge raises that to LargeValue while the cluster has membership.LargeValues.

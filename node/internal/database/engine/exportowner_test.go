@@ -11,3 +11,6 @@ func (e *Engine) AssumeOwner(number int, owner string, term uint64) {
 	l.forwarding.ownership.Term = term
 	l.competition.noteRival(0)
 }
+
+// OccupyBatchMemory adds to the memory that large batches use, and returns the total.
+func (e *Engine) OccupyBatchMemory(bytes int64) int64 { return e.limits.batched.Add(bytes) }

@@ -27,7 +27,7 @@ const (
 	// maxBatchBytes is the size of the requests from which a batch takes no further transaction.
 	maxBatchBytes = 512 << 10
 	// MaxPortableBytes limits the result of a forwarded transaction. With maxResultBytes, it keeps a response within
-	// one frame between nodes. A request may have twice that size.
+	// one frame between nodes. A request may have twice that size, or a value of maxLargeValue.
 	MaxPortableBytes = 256 << 10
 	// handBackPause is how long a lane runs its own rounds after the owner has handed a transaction back, so that
 	// few transactions run twice if that is common.
@@ -135,10 +135,11 @@ func (l *lane) newBatch(plan batchPlan, o head.Ownership) (*sentBatch, []byte) {
 	now, _ := l.cfg.Replica.ClusterTime() // read first, so that a pause cannot extend the deadline
 	timeLeft := replication.RequestTimeout
 	var body, payload []byte
+	maxBytes := maxBatchBytes
 	for _, r := range plan.requests {
 		count := 0
 		for _, t := range r.transactions {
-			if len(body) >= maxBatchBytes || count > 0 && !t.Portable.CanForward() {
+			if len(body) >= maxBytes || count > 0 && !t.Portable.CanForward() {
 				break
 			}
 			t.awaitRecord = nil // an earlier round may have failed after the transaction has run
@@ -147,6 +148,9 @@ func (l *lane) newBatch(plan batchPlan, o head.Ownership) (*sentBatch, []byte) {
 				payload = l.waiters.appendPoll(payload, r, plan.polls)
 			}
 			payload = t.Portable.AppendRequest(payload)
+			if isLargeRequest(payload) {
+				maxBytes = l.limits.largeBatchBytes()
+			}
 			body = fields.Append(fields.AppendFlags(body, count == 0, t.hasWaited), payload)
 			count++
 		}

@@ -74,6 +74,11 @@ func (e *Engine) HandleForwarded(message []byte) ([]byte, error) {
 	if timeLeft < minTimeLeft || !view.Synced || !e.store.HasHead(t.number) {
 		return nil, nil // the sender ends the term
 	}
+	release, isAdmitted := e.limits.admitBatch(stages, int64(len(message)))
+	if !isAdmitted {
+		return new(batchResponse).encode(), nil
+	}
+	defer release()
 	b := &receivedBatch{ticket: t}
 	r := &request{ctx: replication.LimitDeadline(ctx, timeLeft), batch: b}
 	for _, sent := range stages {

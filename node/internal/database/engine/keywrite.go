@@ -22,7 +22,7 @@ type WriteKind int
 
 // The kinds of write.
 const (
-	Replacing   WriteKind = iota // such as PUT, which discards the holds of the key
+	Replacing   WriteKind = iota // such as PUT, which discards the holds of the key, and reads only its metadata
 	Editing                      // such as LPUSH, which keeps them if the result is a collection
 	Overwriting                  // like Replacing, and independent of the previous value
 )

@@ -218,8 +218,8 @@ func (l *lane) run() {
 	l.writeBacks.awaitWriteThroughs(context.Background(), 0)
 }
 
-// step runs or forwards one round, unless there is nothing to forward. It returns how long the clients of that round
-// may need to return.
+// step runs or forwards one round, unless there is nothing to forward or a large write-back must finish first. It
+// returns how long the clients of that round may need to return.
 func (l *lane) step() (pause time.Duration, hasRun bool) {
 	began := time.Now()
 	l.noteActivity()
@@ -230,6 +230,10 @@ func (l *lane) step() (pause time.Duration, hasRun bool) {
 	if l.isExclusiveDue() {
 		l.runExclusive(l.takeExclusive())
 	} else if plan, canForward := l.planBatch(); !canForward {
+		if l.writeBacks.hasLarge() {
+			l.writeBacks.awaitLarge()
+			return 0, false // the requests that have arrived meanwhile join the round
+		}
 		l.clients = l.runRound()
 		l.forwarding.avoidedTerm = 0
 	} else if len(plan.requests) > 0 {

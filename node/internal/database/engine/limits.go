@@ -32,6 +32,7 @@ type limits struct {
 	preloads      chan struct{} // a semaphore, see preloadSlots
 	exclusiveRuns exclusiveRuns
 	cached        atomic.Int64 // bytes in all caches
+	batched       atomic.Int64 // bytes in the large batches of other nodes
 }
 
 func newLimits(cfg *config) *limits {

@@ -63,6 +63,7 @@ func (p *process) decode(_ int, request []byte) (engine.Remote, error) {
 // forward implements engine.Config.Forward.
 func (p *process) forward(ctx context.Context, id string, message []byte) ([]byte, error) {
 	w := p.w
+	w.locked(func() { p.largestBatch.Store(max(p.largestBatch.Load(), int64(len(message)))) })
 	repeats := w.strikes(20) || w.disturbsBatches.Load() && w.draw(30) == 0
 	deliver := func() ([]byte, error) {
 		return callAndRepeat(context.WithoutCancel(ctx), p, id, repeats, func(to *process) ([]byte, error) {

@@ -68,6 +68,8 @@ type world struct {
 	isReader func(*process) bool
 	// These faults are for scripted scenarios.
 	losesPulls, hidesTombstones, disturbsBatches atomic.Bool
+
+	lacksLargeBatches atomic.Bool
 	// lacksCommitSpace makes all disks grant only the promises of read repairs, as at the end of their reserves.
 	lacksCommitSpace atomic.Bool
 
