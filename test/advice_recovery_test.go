@@ -171,7 +171,8 @@ func TestAdviceForAnAppendOnlyFileImportsItsWrites(t *testing.T) {
 	n := cluster.New(t, cluster.Options{Nodes: 1}).Node(0)
 	n.Launch("--redis-dir", dir)
 	n.AwaitExit(time.Minute)
-	wantText(t, n.Log(), "start Redis again without clients, and stop it a few seconds later with SHUTDOWN SAVE")
+	wantText(t, n.Log(), "start Redis again without clients, with --appendonly yes and its other original settings, "+
+		"and stop it a few seconds later with SHUTDOWN SAVE")
 	runValkey(2*time.Second, "SHUTDOWN SAVE\n")
 	n.Start("--redis-dir", dir)
 	must(t, n.Retry("GET", "/0/key", "").Expect(200, "appended"))
