@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/protocol7/snakes/node/sleep"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // DefaultTimeout is the default of Config.Timeout.
@@ -124,13 +125,14 @@ func (l *Load) checkConfig() error {
 	if len(l.cfg.Servers) == 0 {
 		errs = append(errs, errors.New("no server is configured"))
 	}
-	for _, text := range l.cfg.Servers {
-		if !strings.Contains(text, "://") {
-			text = "http://" + text
+	for _, address := range l.cfg.Servers {
+		if !strings.Contains(address, "://") {
+			address = "http://" + address
 		}
-		server, err := url.Parse(text)
+		server, err := url.Parse(address)
 		if err != nil || server.Scheme != "http" && server.Scheme != "https" || server.Host == "" {
-			errs = append(errs, fmt.Errorf("server %q is not a URL such as http://127.0.0.1:9000", text))
+			errs = append(errs,
+				fmt.Errorf("server %q is not a URL such as http://127.0.0.1:9000", text.HidePassword(address)))
 			continue
 		}
 		server.Path = strings.TrimRight(server.EscapedPath(), "/")

@@ -8,14 +8,16 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/protocol7/snakes/node/text"
 )
 
 // Parse accepts HOST, HOST:PORT, an HTTP URL or an IPv6 address, and returns HOST:PORT.
-func Parse(text string, defaultPort int) (string, error) {
-	invalid := fmt.Errorf("%q is not HOST, HOST:PORT, http://HOST:PORT or [IPv6]:PORT", text)
-	address := text
-	if scheme, rest, found := strings.Cut(text, "://"); found {
-		u, err := url.Parse(text)
+func Parse(given string, defaultPort int) (string, error) {
+	invalid := fmt.Errorf("%q is not HOST, HOST:PORT, http://HOST:PORT or [IPv6]:PORT", text.HidePassword(given))
+	address := given
+	if scheme, rest, found := strings.Cut(given, "://"); found {
+		u, err := url.Parse(given)
 		isHTTP := scheme == "http" || scheme == "https"
 		if !isHTTP || err != nil || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
 			return "", invalid

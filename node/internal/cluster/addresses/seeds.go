@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/membership"
+	"github.com/protocol7/snakes/node/text"
 )
 
 // mdns is the special seed that discovers the nodes on the local network.
@@ -45,17 +46,18 @@ func ParseSeeds(join []string, defaultPort int) ([]string, error) {
 }
 
 // parseSeed accepts the forms of Parse, and dnssrv+NAME.
-func parseSeed(text string, defaultPort int) (string, error) {
-	prefix, name, hasPrefix := strings.Cut(text, "+")
+func parseSeed(seed string, defaultPort int) (string, error) {
+	prefix, name, hasPrefix := strings.Cut(seed, "+")
+	shown := text.HidePassword(seed)
 	switch {
 	case !hasPrefix:
-		return Parse(text, defaultPort)
+		return Parse(seed, defaultPort)
 	case !strings.EqualFold(prefix+"+", membership.SRVPrefix):
-		return "", fmt.Errorf("%q has an unknown prefix; use HOST:PORT, or dnssrv+NAME for SRV records", text)
+		return "", fmt.Errorf("%q has an unknown prefix; use HOST:PORT, or dnssrv+NAME for SRV records", shown)
 	case !hostPattern.MatchString(name) || net.ParseIP(name) != nil:
-		return "", fmt.Errorf("%q needs a DNS name after the prefix, as in dnssrv+snakes.service.consul", text)
+		return "", fmt.Errorf("%q needs a DNS name after the prefix, as in dnssrv+snakes.service.consul", shown)
 	case strings.Contains(name, ":"):
-		return "", fmt.Errorf("%q must not have a port, because the SRV records name the ports", text)
+		return "", fmt.Errorf("%q must not have a port, because the SRV records name the ports", shown)
 	}
 	return membership.SRVPrefix + name, nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/protocol7/snakes/node/internal/http/web"
+	"github.com/protocol7/snakes/node/text"
 	"github.com/protocol7/snakes/node/token"
 )
 
@@ -38,23 +39,23 @@ func ParseOrigins(texts []string) (origins Origins, err error) {
 
 // parseOrigin normalizes an origin to the form that browsers send. See
 // https://html.spec.whatwg.org/multipage/browsers.html#ascii-serialisation-of-an-origin.
-func parseOrigin(text string) (string, error) {
-	u, err := url.Parse(text)
+func parseOrigin(given string) (string, error) {
+	u, err := url.Parse(given)
 	switch {
-	case text == allOrigins:
-		return text, nil
-	case text == "null":
+	case given == allOrigins:
+		return given, nil
+	case given == "null":
 		return "", errors.New("null is not allowed, because local files and any web page can claim that origin; " +
 			"serve the page over HTTP and allow its origin")
 	case err != nil, u.Scheme == "", u.Hostname() == "",
 		u.User != nil, strings.Trim(u.Path, "/") != "", u.RawQuery != "", u.Fragment != "":
 		return "", fmt.Errorf("%q is not an origin; use a scheme, a host and an optional port, "+
-			"such as https://app.example.com or http://localhost:3000", text)
+			"such as https://app.example.com or http://localhost:3000", text.HidePassword(given))
 	case strings.Contains(u.Host, "*"):
-		return "", fmt.Errorf("%q contains a wildcard; use * alone to allow all origins, or list each origin", text)
+		return "", fmt.Errorf("%q contains a wildcard; use * alone to allow all origins, or list each origin", given)
 	case strings.ContainsFunc(u.Host, func(c rune) bool { return c > '~' }):
 		return "", fmt.Errorf("%q contains characters that browsers send in a different form; "+
-			"use the value of location.origin from the browser console", text)
+			"use the value of location.origin from the browser console", given)
 	}
 	host := strings.ToLower(u.Host)
 	if port := u.Port(); port == "" || u.Scheme == "http" && port == "80" || u.Scheme == "https" && port == "443" {

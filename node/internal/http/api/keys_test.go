@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/protocol7/snakes/node/internal/http/web"
 	"github.com/protocol7/snakes/replication"
 )
 
@@ -160,6 +161,20 @@ func TestPutHandsOverWhatWasSent(t *testing.T) {
 	}
 }
 
+func TestValuesOtherThanPlainTextForbidEmbedding(t *testing.T) {
+	config, coordinator := fakes()
+	coordinator.get = func(key string, _ replication.Level) (replication.Record, replication.Receipt, error) {
+		contentType := map[string]string{"script": "text/javascript", "binary": binaryType, "text": web.PlainText}[key]
+		return replication.Record{Key: key, Version: someVersion(7), ContentType: contentType}, replication.Receipt{}, nil
+	}
+	n := start(t, config)
+	for key, want := range map[string]string{"script": "same-origin", "binary": "same-origin", "text": ""} {
+		if got := n.Request("GET", "/"+key, "").Header.Get("Cross-Origin-Resource-Policy"); got != want {
+			t.Errorf("%s: got %q, want %q", key, got, want)
+		}
+	}
+}
+
 // net/http sets Content-Length only for short values. Without it, an HTTP/1.0 client cannot detect
 // a truncated value.
 func TestValuesOfAnySizeHaveTheirLength(t *testing.T) {
@@ -199,6 +214,7 @@ func TestAnswersTellVersionAndReplicas(t *testing.T) {
 			want: map[string]string{
 				"ETag": tag, "Last-Modified": "Sun, 22 Nov 2026 12:00:00 GMT", "Snakes-Acks": "3/3", "Content-Type": "image/png",
 				"Content-Length": "10", "X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox", "Accept-Ranges": "",
+				"Cross-Origin-Resource-Policy": "same-origin",
 			},
 		},
 		{

@@ -91,6 +91,7 @@ func (a *API) sendParts(w *web.Response, r *http.Request, first replication.Reco
 		sendValue(w, r, first)
 		return
 	}
+	forbidEmbedding(w, first.ContentType)
 	w.StartStreaming(first.ContentType)
 	if r.Method == http.MethodHead {
 		return
