@@ -411,7 +411,14 @@ func TestRedirectedTrackingCoversOtherNodesExpiriesAndFlushes(t *testing.T) {
 		for _, command := range []string{"flushdb", "flushall"} {
 			reader.Want("get a", "1")
 			writer.Want("select 1", "+OK", command, "+OK")
-			wantMessages(target, "invalidate a")
+			if mode == "" {
+				wantMessages(target, "invalidate a", "invalidate _")
+			} else { // the sweep reports the key after the flush
+				wantMessages(target, "invalidate _", "invalidate a")
+			}
+			nodetest.Await(t, "the sweep", func() bool { // it would invalidate the next read
+				return !b.databases.Store.IsStored("1/a") && b.replication.AwaitObserved(t.Context()) == nil
+			})
 			reader.Want("get a", "$-1")
 			writer.Want("set a 1", "+OK")
 			wantMessages(target, "invalidate a")

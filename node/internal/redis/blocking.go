@@ -75,8 +75,12 @@ func (b *blockedCall) await() (err error) {
 	var overload error
 	if s.request != nil {
 		overload = s.request.Host.AdmitWait(b.memory())
+	} else {
+		memory := s.newLasting()
+		defer memory.release()
+		overload = memory.cover(b.memory())
 	}
-	if len(b.Keys) > manyKeys && (s.request == nil || overload != nil) {
+	if len(b.Keys) > manyKeys && overload != nil {
 		memory := s.requests.NewReservation()
 		if err := memory.Grow(int64(len(b.Keys)) * watchBytes); err != nil {
 			return err

@@ -104,10 +104,14 @@ func (d *database) addWatchedKeys(t *transaction, names [][]byte) (keys []string
 	if t.watches.database != s.client.Database {
 		return nil, txrun.ErrOtherDatabase
 	}
-	if len(t.watches.keys)+len(names) > manyKeys {
-		if err := t.memory.Grow(int64(len(names)) * watchBytes); err != nil {
-			return nil, err
-		}
+	var err error
+	if count := len(t.watches.keys) + len(names); count > manyKeys {
+		err = t.memory.Grow(int64(len(names)) * watchBytes)
+	} else {
+		err = t.watchMemory.cover(int64(count) * watchBytes)
+	}
+	if err != nil {
+		return nil, err
 	}
 	for _, name := range names {
 		key, err := s.names().Key(name)

@@ -23,6 +23,8 @@ type call struct {
 	pipeline.Call
 	// join, unless nil, waits for the final reply.
 	join func() resp.Reply
+	// pushes is set if the call is not a command, and only gives these messages their place among the replies.
+	pushes []resp.Reply
 
 	// These fields are for accounting.
 	name     string // empty for an unknown command
@@ -182,7 +184,12 @@ func (s *session) handle(args [][]byte) {
 		return
 	}
 	if s.tracker != nil {
-		s.tracker.noteCommand(cmd, args)
+		if pushes := s.tracker.noteCommand(cmd, args); pushes != nil {
+			s.calls = append(s.calls, &call{pushes: pushes})
+			if cmd.Has(command.RunsQueue) { // the client may also cache the reads of the block
+				defer func() { s.calls = append(s.calls, &call{pushes: pushes}) }()
+			}
+		}
 	}
 	if s.transaction.isOpen() && !cmd.Immediate {
 		if err := s.transaction.enqueue(cmd, args); err != nil {
@@ -284,7 +291,7 @@ func (s *session) completeCalls(isFollowed bool) {
 	// go-redis resends a whole pipeline if its first reply is retryable (pipelineReadCmds in redis.go).
 	// That is safe only if no command of the pipeline has written or is still to come.
 	isRetrySafe := !isFollowed && s.delivered == 0 && s.writeCount() == s.batchStart
-	if isRetrySafe && len(s.calls) > 0 && errreply.IsRetryable(s.calls[0].result()) {
+	if isRetrySafe && errreply.IsRetryable(s.firstReply()) {
 		s.stream.AwaitPendingInput()
 	}
 	s.deliverUpTo(len(s.calls), isRetrySafe && !s.stream.HasPendingInput())
@@ -295,11 +302,27 @@ func (s *session) completeCalls(isFollowed bool) {
 	}
 }
 
+// firstReply returns the reply to the first pending command, or zero if there is none.
+func (s *session) firstReply() resp.Reply {
+	for _, c := range s.calls {
+		if c.pushes == nil {
+			return c.result()
+		}
+	}
+	return resp.Reply{}
+}
+
 // deliverUpTo queues the replies of the calls before position, which must have run, and frees those calls.
 func (s *session) deliverUpTo(position int, isRetrySafe bool) {
 	for ; s.delivered < position; s.delivered++ {
 		c := s.calls[s.delivered]
 		s.calls[s.delivered] = nil
+		if c.pushes != nil {
+			for _, message := range c.pushes {
+				s.conn.Reply(message)
+			}
+			continue
+		}
 		reply := c.result()
 		s.closeIfNotReady(reply)
 		if !isRetrySafe {

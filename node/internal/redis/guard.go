@@ -46,6 +46,7 @@ func (s *session) useGrant(grant token.Grant) {
 	s.database.executor.Config = &s.view.executor
 	s.requests.Limit = &s.view.requests
 	s.readAhead.Limit = &s.view.readAhead
+	s.watches.Limit = &s.view.watches
 	s.conn.SetAuthenticated(grant.Role != token.None)
 }
 

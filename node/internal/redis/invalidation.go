@@ -1,9 +1,11 @@
 package redis
 
 import (
+	"errors"
 	"strings"
 	"time"
 
+	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
 	"github.com/protocol7/snakes/node/internal/redis/resp"
 	"github.com/protocol7/snakes/node/internal/service/keyevents"
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
@@ -44,6 +46,8 @@ func (t *tracker) close() (wasEnded bool) {
 	t.isEnded = true
 	t.forget()
 	t.queue = nil
+	t.queuedBytes = 0
+	t.account()
 	if t.stop != nil {
 		t.stop()
 	}
@@ -62,6 +66,7 @@ func (t *tracker) feed() {
 		return
 	}
 	due, isLast := t.takeDue()
+	defer t.noteSent(due)
 	for _, next := range due {
 		names := resp.Reply{Kind: resp.Null}
 		if !next.isNull {
@@ -80,6 +85,20 @@ func (t *tracker) feed() {
 	if isLast {
 		t.close()
 	}
+}
+
+// noteSent releases the memory of the invalidations that have left the queue.
+func (t *tracker) noteSent(sent []invalidation) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.queuedBytes == 0 || len(sent) == 0 && len(t.queue) > 0 {
+		return
+	}
+	t.queuedBytes = 0
+	for _, next := range t.queue {
+		t.queuedBytes += entryBytes(next.Key, next.Name)
+	}
+	t.account()
 }
 
 // takeDue returns the invalidations to send now, and whether they are the last ones of t. New changes stay in the hub
@@ -105,16 +124,17 @@ func (t *tracker) collect() {
 	if !mustFlush {
 		return
 	}
-	if t.isRedirected { // undici-cache-redis ignores a null
-		for _, read := range t.reads {
-			t.queue = append(t.queue, invalidation{Change: keyevents.Change{Name: read.name}, batch: read.batch})
-		}
-	}
-	t.queue = append(t.queue, invalidation{isNull: true, batch: t.batch})
-
-	// Subscribing can take seconds, so BCAST first sends this flush, and another one after each attempt.
+	reads := t.reads
 	wasFollowing := t.changes != nil
 	t.forget()
+	if t.isRedirected { // undici-cache-redis ignores a null
+		for _, read := range reads {
+			t.add(invalidation{Change: keyevents.Change{Name: read.name}, batch: read.batch})
+		}
+	}
+	t.add(invalidation{isNull: true, batch: t.batch})
+
+	// Subscribing can take seconds, so BCAST first sends this flush, and another one after each attempt.
 	switch {
 	case !t.isBroadcast || t.isEnded || t.target.draining.Err() != nil:
 	case wasFollowing:
@@ -125,17 +145,46 @@ func (t *tracker) collect() {
 	}
 }
 
+// errMustFlush is returned by enqueue if a flush must replace the invalidations.
+var errMustFlush = errors.New("the cache of the client must be flushed")
+
 // enqueue queues the invalidation for a change. The caller holds t.mu.
 func (t *tracker) enqueue(d pubsub.Delivery) error {
 	next := invalidation{Change: keyevents.ChangeOf(d.Message())}
+	if next.IsFlush {
+		return t.noteFlush(next.Key)
+	}
+	if t.queuedBytes > backpressure.SmallBody && t.reader.server.tracking.isScarce() {
+		return errMustFlush
+	}
 	next.batch = t.reads[next.Key].batch
 	if t.options.NoLoop && t.batch != nil { // the change may be a write whose reply is pending
 		next.batch = t.batch
 	}
 	if !t.isBroadcast || strings.HasPrefix(next.Key, t.scope) {
-		t.queue = append(t.queue, next)
+		t.add(next)
 	}
 	return nil
+}
+
+// noteFlush is enqueue for the flush of the database with the given prefix.
+func (t *tracker) noteFlush(prefix string) error {
+	if t.isBroadcast && (strings.HasPrefix(prefix, t.scope) || strings.HasPrefix(t.scope, prefix)) {
+		t.add(invalidation{isNull: true, batch: t.batch})
+	}
+	for key := range t.reads {
+		if strings.HasPrefix(key, prefix) {
+			return errMustFlush
+		}
+	}
+	return nil
+}
+
+// add appends to the queue. The caller holds t.mu.
+func (t *tracker) add(next invalidation) {
+	t.queue = append(t.queue, next)
+	t.queuedBytes += entryBytes(next.Key, next.Name)
+	t.account()
 }
 
 // dequeue moves the invalidations that are due from the queue to due. The caller holds t.mu.
@@ -165,6 +214,8 @@ func (t *tracker) dequeue(due []invalidation) []invalidation {
 }
 
 func (t *tracker) unfollow(key string) {
+	t.readBytes -= entryBytes(key, t.reads[key].name)
+	t.account()
 	delete(t.reads, key)
 	if t.changes != nil {
 		t.changes.Unsubscribe(pubsub.Channel, key)
@@ -193,8 +244,9 @@ func (t *tracker) isDue(next invalidation) bool {
 // isOwnWrite reports whether NOLOOP suppresses a change. A record does not name its writer, and can combine the writes
 // of several clients, so only a change to exactly the state that the reader has written counts. The caller holds t.mu.
 func (t *tracker) isOwnWrite(change keyevents.Change) bool {
-	state, hasWritten := t.ownWrites[change.Key]
-	delete(t.ownWrites, change.Key)
+	key := keyevents.DigestOf([]byte(change.Key))
+	state, hasWritten := t.ownWrites[key]
+	delete(t.ownWrites, key)
 	if !hasWritten || state != change.After {
 		return false
 	}
@@ -228,7 +280,8 @@ func (t *tracker) forget() {
 	}
 	t.changes = nil
 	t.reads = nil
-	t.unfollowedBytes = 0
+	t.readBytes = 0
+	t.account()
 	t.ownWrites = nil
 	t.flushAt = time.Time{}
 }

@@ -45,9 +45,31 @@ type listing struct {
 	session *session
 }
 
+// Scan implements command.Database.
+func (l listing) Scan(cursor uint64, pattern []byte, count int) (next uint64, names [][]byte, _ error) {
+	listed := count
+	if pattern != nil {
+		listed = replication.MaxSpan
+	}
+	if err := l.reservePage(listed); err != nil {
+		return 0, nil, err
+	}
+	return l.Database.Scan(cursor, pattern, count)
+}
+
+// reservePage reserves the memory for a page before it is listed. Otherwise each client that waits for memory would
+// already hold a page.
+func (l listing) reservePage(keys int) error {
+	return l.session.ReserveReply(int64(min(keys, replication.MaxSpan)) * keyspace.NameBytes)
+}
+
 // Keys implements command.Database. It stops if the client leaves.
 func (l listing) Keys(pattern []byte) iter.Seq2[[][]byte, error] {
 	return func(yield func([][]byte, error) bool) {
+		if err := l.reservePage(replication.MaxSpan); err != nil {
+			yield(nil, err)
+			return
+		}
 		ctx, cancel := l.session.untilClientLeaves(context.Background())
 		defer cancel()
 		for names, err := range l.Database.Keys(pattern) {

@@ -237,3 +237,75 @@ func TestAClientThatDoesNotReadLeavesMemoryForCommands(t *testing.T) {
 	_ = stalled.Close()
 	awaitCondition(t, "the memory is released", func() bool { return n.ReservedBytes() == 0 })
 }
+
+func TestBlockedAndWatchedKeysAreChargedToTheWatches(t *testing.T) {
+	n := newCluster().start(t, func(c *Config) { c.Limits.Watches = backpressure.NewLimiter(4) })
+	awaitUsed := func(want int64) {
+		t.Helper()
+		awaitCondition(t, fmt.Sprint(want, " watches"), func() bool { return n.config.Limits.Watches.Used() == want })
+	}
+	long := strings.Repeat("k", 60_000)
+	waiter, other := n.dial(), n.dial()
+	_, _ = waiter.Write(redisclient.AppendCommand(nil, "blpop", long+"1", long+"2", "jobs", "0")) // the read fails too
+	awaitUsed(3)
+
+	// Without memory, a command takes an available element, but cannot wait.
+	other.want("rpush ready 1", "1")
+	if got := other.do("blpop", long+"1", long+"2", "ready", "0"); got != `["ready" "1"]` {
+		t.Errorf("got %.80s, want the available element", got)
+	}
+	_, _ = other.Write(redisclient.AppendCommand(nil, "blpop", long+"1", long+"2", "ready", "0"))
+	other.wantEnd()
+	other = n.dial()
+	other.want("rpush jobs 1", "1")
+	waiter.wantReplies(`["jobs" "1"]`)
+	awaitUsed(0)
+
+	other.want("watch"+strings.Repeat(" k", 200), "OK")
+	awaitUsed(2)
+	other.want("unwatch", "OK")
+	awaitUsed(0)
+}
+
+func TestListingsReserveTheirPageFirst(t *testing.T) {
+	n := newCluster().start(t, func(c *Config) { c.Limits.Responses = backpressure.NewLimiter(1 << 20) })
+	c := n.dial()
+	c.want("set a 1", "OK")
+	if err := n.config.Limits.Responses.Acquire(t.Context(), 1<<20); err != nil {
+		t.Fatal(err)
+	}
+	c.want("scan 0", "-TRYAGAIN...")
+	c.want("keys *", "-TRYAGAIN...")
+	n.config.Limits.Responses.Release(1 << 20)
+	c.want("scan 0", `["0" ["a"]]`, "keys *", `["a"]`)
+}
+
+func TestALongInlineCommandNeedsMemory(t *testing.T) {
+	n := newCluster().start(t, nil)
+	c := n.dial()
+	_, _ = c.Write([]byte("exists " + strings.Repeat("k", 60_000))) // a failure also fails the read
+	awaitCondition(t, "a reservation", func() bool { return n.config.Limits.Requests.Used() > 60_000 })
+	_, _ = c.Write([]byte("\r\n"))
+	c.wantReplies("0")
+	awaitCondition(t, "its release", func() bool { return n.config.Limits.Requests.Used() == 0 })
+}
+
+func TestAWriteFailsWithoutEffectIfUnreadRepliesFillTheMemory(t *testing.T) {
+	n := newCluster().start(t, func(c *Config) {
+		c.Budget.Memory = 8 << 20
+		c.Limits.Responses = backpressure.NewLimiter(1 << 20)
+	})
+	const write = `eval "redis.call('incr', 'n') return string.rep('x', 900000)" 0`
+	if err := n.config.Limits.Responses.Acquire(t.Context(), 1<<20); err != nil {
+		t.Fatal(err)
+	}
+	defer n.config.Limits.Responses.Release(1 << 20)
+	stalled, c := dialPipe(t, n.Server), n.dial()
+	stalled.send(write)
+	awaitCondition(t, "the first write", func() bool { return c.do("get", "n") == `"1"` })
+	c.want(write, "-TRYAGAIN...")
+	c.want("incr n", "2")
+	_ = stalled.Close()
+	awaitCondition(t, "the memory is released", func() bool { return n.ReservedBytes() == 0 })
+	c.want(write, `"xxx...`)
+}

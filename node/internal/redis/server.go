@@ -117,6 +117,8 @@ type Server struct {
 	views       access.Views[*view]
 	remoteViews remoteViews
 	readAhead   *backpressure.Limiter // the memory for pipelines whose clients are not reading yet
+	loans       *backpressure.Limiter // see pipeline.Config.Loans
+	tracking    trackingMemory
 	scripts     *script.Engine
 	rejections  *RejectionLog
 	watcher     masterWatcher
@@ -149,6 +151,8 @@ func New(config Config) *Server {
 		Metrics:    config.Metrics,
 		config:     config,
 		readAhead:  backpressure.NewLimiter(config.Budget.ReadAhead),
+		loans:      backpressure.NewLimiter(config.Budget.ReplyLoans()),
+		tracking:   trackingMemory{limit: config.Budget.PubSub, held: make(map[*tracker]int64)},
 		scripts:    script.New(scripts),
 		rejections: cmp.Or(config.Rejections, &RejectionLog{Log: config.Log}),
 		watcher:    masterWatcher{config: &config.Sentinel, subscribers: make(map[*session]*subscriber)},
@@ -171,8 +175,8 @@ type view struct {
 	pipeline pipeline.Config
 	executor txrun.Config
 
-	requests, readAhead admission.Limit
-	scriptContext       context.Context // carries the application; it is never cancelled
+	requests, readAhead, watches admission.Limit
+	scriptContext                context.Context // carries the application; it is never cancelled
 }
 
 // newView returns the view for the connections with a policy.
@@ -187,13 +191,14 @@ func (s *Server) newView(policy *access.Policy) *view {
 	clock := command.Clock{Now: c.Now, ToWall: c.ToWall}
 	scriptContext := backpressure.WithApplication(context.Background(), app)
 	return &view{
-		requests: limit(c.Limits.Requests), readAhead: limit(s.readAhead), scriptContext: scriptContext,
+		requests: limit(c.Limits.Requests), readAhead: limit(s.readAhead), watches: limit(c.Limits.Watches),
+		scriptContext: scriptContext,
 		keyspace: keyspace.Keyspace{
 			Coordinator: coordinator, Store: store, PlainKeys: c.PlainKeys, CheckKey: policy.CheckRead,
 		},
 		pipeline: pipeline.Config{
 			Reads: limit(c.Limits.Reads), Writes: limit(c.Limits.Writes), Responses: limit(c.Limits.Responses),
-			Copies: c.Copies, WriteBackAll: c.Databases.Engine.WriteBackAll, Metrics: c.Metrics,
+			Loans: limit(s.loans), Copies: c.Copies, WriteBackAll: c.Databases.Engine.WriteBackAll, Metrics: c.Metrics,
 		},
 		executor: txrun.Config{
 			Engine: c.Databases.Engine, Policy: policy, Store: store, Clock: clock, PubSub: c.PubSub,
@@ -204,7 +209,7 @@ func (s *Server) newView(policy *access.Policy) *view {
 }
 
 // ReservedBytes returns the memory that connections hold from the limiters that only this server uses.
-func (s *Server) ReservedBytes() int64 { return s.readAhead.Used() }
+func (s *Server) ReservedBytes() int64 { return s.readAhead.Used() + s.loans.Used() }
 
 // grantOf returns the grant of a token. Without tokens, every client may write.
 func (s *Server) grantOf(text string) token.Grant {

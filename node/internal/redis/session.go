@@ -57,7 +57,7 @@ type session struct {
 	token     string
 	view      *view // of client.Grant
 
-	requests, readAhead admission.Account
+	requests, readAhead, watches admission.Account
 
 	releaseGrant func()      // ends the token.Grant.Hold of client.Grant
 	stopWatching func() bool // ends watchGrant; nil unless that is active
@@ -115,7 +115,7 @@ func newUnlistedSession(server *Server, raw *clientconn.Conn, token string) *ses
 	}
 	s.conn = transport.New(raw, limits, &s.requests, &s.readAhead)
 	s.stream = s.conn
-	s.transaction = transaction{session: s, memory: s.requests.NewReservation()}
+	s.transaction = transaction{session: s, memory: s.requests.NewReservation(), watchMemory: s.newLasting()}
 	s.database.session = s
 	s.database.executor = txrun.Executor{Pipeline: s.pipeline, Env: &s.env, OnDelivered: s.conn.OnDelivered}
 	s.database.executor.Position = func() int { return len(s.calls) }
@@ -211,7 +211,7 @@ func (s *session) Database() command.Database {
 }
 
 // ReserveReply implements command.Session.
-func (s *session) ReserveReply(n int64) error { return s.pipeline.Replies.ReserveMore(n) }
+func (s *session) ReserveReply(n int64) error { return s.pipeline.Replies.Reserve(n) }
 
 // AwaitCopies implements command.Session.
 func (s *session) AwaitCopies(need int, timeout time.Duration) int {

@@ -33,6 +33,7 @@ func (c *cluster) newServer(t testing.TB, change func(*Config)) *Server {
 		Budget:   budget.Divide(4 << 30),
 		Limits: backpressure.Limits{
 			Reads: backpressure.NewRequestLimiter(512, 64<<20), Writes: backpressure.NewRequestLimiter(512, 64<<20), Requests: backpressure.NewLimiter(64 << 20), Responses: backpressure.NewLimiter(64 << 20),
+			Watches: backpressure.NewLimiter(8192),
 		},
 		OnOverload: func() {}, Metrics: m.NewCommands([]string{"get", "set", "incr"}), Log: hclog.NewNullLogger(), EventLog: hclog.NewNullLogger(),
 	}

@@ -157,24 +157,66 @@ func TestRedirectSendsEachNameBeforeAFlush(t *testing.T) {
 	})
 }
 
-func TestRedirectWaitsForTheReadsOfATransaction(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCluster()
-		server := c.newServer(t, nil)
-		defer server.Close()
-		c.Replica.SetObserver(server.config.KeyEvents)
-		reader, target, writer := dialPipe(t, server), dialPipe(t, server), dialPipe(t, server)
-		reader.want("client tracking on optin redirect "+target.listen(), "OK")
-		reader.want("multi", "OK", "client caching yes", "QUEUED", "get a", "QUEUED")
-		writer.want("set a 1", "OK")
-		time.Sleep(time.Second) // on the fake clock
-		target.want("ping", `["pong" ""]`)
-		reader.want("exec", `[OK "1"]`, "get untracked", "nil")
-		target.wantInvalidations("a")
-		writer.want("set untracked 1", "OK")
-		time.Sleep(time.Second)
-		target.want("ping", `["pong" ""]`)
-	})
+func TestRedirectDeliversWhileTheReaderIsInATransaction(t *testing.T) {
+	for _, options := range []string{"", " noloop"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster()
+			server := c.newServer(t, nil)
+			defer server.Close()
+			c.Replica.SetObserver(server.config.KeyEvents)
+			reader, target, writer := dialPipe(t, server), dialPipe(t, server), dialPipe(t, server)
+			reader.want("client tracking on optin redirect "+target.listen()+options, "OK")
+			reader.want("client caching yes", "OK", "get a", "nil")
+			reader.want("multi", "OK", "client caching yes", "QUEUED", "get a", "QUEUED")
+			writer.want("set a 1", "OK")
+			target.wantInvalidations("a")
+
+			// The read in the block tracks the key again.
+			reader.want("exec", `[OK "1"]`, "get untracked", "nil")
+			writer.want("set untracked 1", "OK", "set a 2", "OK")
+			target.wantInvalidations("a")
+			time.Sleep(time.Second) // on the fake clock
+			target.want("ping", `["pong" ""]`)
+		})
+	}
+}
+
+// The node has no observer, so all invalidations come from the client's own commands.
+func TestTrackingInvalidatesOwnWritesInTheOrderOfTheReplies(t *testing.T) {
+	const key, all = `["invalidate" ["k"]]`, `["invalidate" nil]`
+	n := newCluster().start(t, nil)
+	for commands, want := range map[string][]string{
+		"get k, set k 1": {"nil", key, "OK"},
+		`get k, eval "redis.call('set','k',1)" 1 k`:   {"nil", key, "nil"},
+		`get k, eval_ro "return 1" 1 k`:               {"nil", "1"},
+		"multi, get k, set k 1, exec":                 {"OK", "QUEUED", "QUEUED", key, "[nil OK]", key},
+		"get k, flushdb":                              {"nil", all, "OK"},
+		"get k, client reply skip, set k 1, echo x":   {"nil", key, `"x"`},
+		"get k, del" + strings.Repeat(" k", manyKeys): {"nil", all, "0"},
+	} {
+		c := n.dial()
+		c.want("del k", "...", "hello 3", "[...", "client tracking on", "OK")
+		c.send(strings.Split(commands, ", ")...)
+		c.wantReplies(want...)
+		c.want("ping", "PONG")
+	}
+}
+
+func TestTrackingAnnouncesAFlushBeforeItsKeysAreSwept(t *testing.T) {
+	n, settle := startTracked(t, nil)
+	writer := n.dial()
+	writer.want("set a 1", "OK")
+	settle()
+	track := func(options, database string) *testClient {
+		c := n.dial()
+		c.want("hello 3", "[...", "select "+database, "OK", "client tracking on"+options, "OK", "get a", "...")
+		return c
+	}
+	reader, broadcast, elsewhere := track("", "0"), track(" bcast", "0"), track("", "1")
+	writer.want("flushdb", "OK")
+	reader.wantReplies(`["invalidate" nil]`)
+	broadcast.wantReplies(`["invalidate" nil]`)
+	elsewhere.want("ping", "PONG")
 }
 
 func TestRedirectFlushesBeforeAGracefulShutdown(t *testing.T) {
@@ -251,16 +293,52 @@ func TestBroadcastFlushesAClientThatFallsBehind(t *testing.T) {
 	}
 }
 
-func TestTargetThatTakesNoFlushIsDisconnected(t *testing.T) {
-	n, _ := startTracked(t, nil)
-	reader, target := n.dial(), n.dial()
-	reader.want("client tracking on redirect "+target.do("client", "id"), "OK")
-	target.want("multi", "OK")
-	name := strings.Repeat("x", 60_000)
-	for i := 0; i*len(name) <= maxUnfollowedBytes; i++ {
-		_, _ = fmt.Fprintf(reader, "get %s%d\r\n", name, i) // it fails once the node has closed the connection
+func TestTrackingMemoryDisconnectsTheLargestStalledTarget(t *testing.T) {
+	n, _ := startTracked(t, func(config *Config) { config.Budget.PubSub = 1 << 20 })
+	read := func(reader *testClient, count int) {
+		for i := range count {
+			reader.want(fmt.Sprint("get ", strings.Repeat("x", 50_000), i), "nil")
+		}
 	}
-	target.wantEnd()
+	stall := func() (reader, target *testClient) {
+		reader, target = n.dial(), n.dial()
+		reader.want("client tracking on redirect "+target.do("client", "id"), "OK")
+		target.want("multi", "OK")
+		return reader, target
+	}
+	largeReader, large := stall()
+	smallReader, small := stall()
+	read(largeReader, 15)
+	read(smallReader, 10)
+	large.wantEnd()
+	small.want("discard", "OK")
+	awaitCondition(t, "the release of all memory", func() bool {
+		n.tracking.mu.Lock()
+		defer n.tracking.mu.Unlock()
+		return n.tracking.used == 0 && len(n.tracking.held) == 0
+	})
+}
+
+func TestBroadcastFlushesInsteadOfExceedingTheTrackingMemory(t *testing.T) {
+	n, _ := startTracked(t, func(config *Config) { config.Budget.PubSub = 64 << 10 })
+	writer, client := n.dial(), n.dial()
+	writer.want("set k 1", "OK")
+	var record replication.Record
+	awaitCondition(t, "the write-back", func() bool {
+		record, _ = n.config.Store.Get("0/k")
+		return record.Value != nil
+	})
+	client.want("hello 3", "[...", "client tracking on bcast", "OK", "multi", "OK")
+	const changes = 5000
+	for range changes {
+		n.config.KeyEvents.Observe(replication.Transition{After: record})
+	}
+	client.want("discard", "OK")
+	for i := 0; client.reply() != `["invalidate" nil]`; i++ {
+		if i == changes/2 {
+			t.Fatal("the client has received no flush")
+		}
+	}
 }
 
 func TestNoLoopSuppressesOnlyTheStateThatTheClientWrote(t *testing.T) {

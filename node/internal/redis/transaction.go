@@ -28,6 +28,8 @@ type transaction struct {
 	queue   *queue // nil outside MULTI
 	memory  admission.Reservation
 	watches watches
+	// watchMemory covers up to manyKeys watched keys, and memory the others.
+	watchMemory lasting
 	// isUnguarded is set after a rejected WATCH, so that EXEC aborts.
 	isUnguarded bool
 }
@@ -193,6 +195,7 @@ func (t *transaction) Watch(names [][]byte) resp.Reply {
 // Unwatch implements command.Transaction.
 func (t *transaction) Unwatch() resp.Reply {
 	t.watches = watches{}
+	t.watchMemory.release()
 	t.isUnguarded = false
 	if !t.isOpen() {
 		t.memory.ShrinkTo(0)

@@ -118,6 +118,14 @@ func Decode(r replication.Record, known *Head) (*Head, error) {
 	return h, nil
 }
 
+// ControlOf decodes only the Control of the head in a record. It is zero if the record is missing or invalid.
+func ControlOf(r replication.Record) (c Control) {
+	if json.Unmarshal(fields.NewReader(r.Value).Bytes(), &c) != nil {
+		return Control{}
+	}
+	return c
+}
+
 // idIn returns the id of an encoded head without decoding it, or 0 if it has none.
 func idIn(encoded []byte) uint64 {
 	d := fields.NewReader(encoded)

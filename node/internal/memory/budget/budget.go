@@ -42,7 +42,7 @@ type Budget struct {
 	ReadAhead int64
 	// Queue applies separately to the writes that wait for the local store and for each peer.
 	Queue int64
-	// PubSub applies separately to subscriptions, unread messages and messages in transit.
+	// PubSub applies separately to subscriptions, unread messages, messages in transit and client-side caching.
 	PubSub int64
 	// Scripts holds the data of running scripts.
 	Scripts int64
@@ -66,7 +66,7 @@ func (b *Budget) flexibleShares() []share {
 		{"bodies", &b.Bodies, 16, 128 << 20, 3},
 		{"read-ahead", &b.ReadAhead, 32, 128 << 20, 1},
 		{"waiting", &b.Queue, 32, 64 << 20, 3}, // the queues of further peers hold the same values
-		{"pubsub", &b.PubSub, 16, 128 << 20, 3},
+		{"pubsub", &b.PubSub, 16, 128 << 20, 4},
 		{"scripts", &b.Scripts, 16, 256 << 20, 1},
 		{"script-cache", &b.ScriptCache, 16, 52 << 20, 1},
 	}
@@ -118,6 +118,10 @@ func (b Budget) WithSettings(cacheSize, maxValue int64) Budget {
 func (b Budget) CheckpointBytes() int64 {
 	return min(disk.DefaultCheckpointBytes, max(b.Memory/8, disk.MinCheckpointBytes))
 }
+
+// ReplyLoans returns the size by which the replies to Redis writes may exceed Bodies, because a committed write cannot
+// wait for memory. It is not a share, because only slow clients keep it in use.
+func (b Budget) ReplyLoans() int64 { return b.Memory / 8 }
 
 // TransactionCommands returns the maximum number of commands in a Redis transaction.
 func (b Budget) TransactionCommands() int64 { return min(max(100_000, b.Memory/(4<<10)), 1<<19) }

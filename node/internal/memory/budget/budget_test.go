@@ -14,7 +14,7 @@ import (
 
 // total adds up all fields, so that it also counts a share that Divide has left out of its own sum.
 func total(b Budget) int64 {
-	sum := BaseBytes + b.Cache/2 + 2*(b.Bodies+b.Queue+b.PubSub)
+	sum := BaseBytes + b.Cache/2 + 2*(b.Bodies+b.Queue) + 3*b.PubSub
 	for field, value := range reflect.ValueOf(b).Fields() {
 		if field.Name != "Memory" {
 			sum += value.Int()

@@ -37,11 +37,11 @@ func randomKey(env *Env, _ [][]byte) resp.Reply {
 // listKeys executes KEYS pattern.
 func listKeys(env *Env, args [][]byte) resp.Reply {
 	reply := resp.List()
+	size := int64(0)
 	for names, err := range env.Session.Database().Keys(args[1]) {
 		if err != nil {
 			return errreply.ForRead(err)
 		}
-		size := int64(0)
 		for _, name := range names {
 			reply.Items = append(reply.Items, resp.Value(name))
 			size += int64(len(name)) + ReplyOverhead

@@ -73,7 +73,7 @@ type Session interface {
 	TypesOf(names [][]byte) []resp.Reply
 	// Script executes SCRIPT.
 	Script(args [][]byte) resp.Reply
-	// ReserveReply reserves n more bytes of memory for the reply that is being built.
+	// ReserveReply ensures that there are n bytes of memory for the reply that is being built.
 	ReserveReply(n int64) error
 	// KeyEvents returns notify-keyspace-events for the connection's scope, and EnableKeyEvents changes
 	// it. See keyevents.Notifier.

@@ -12,14 +12,27 @@ func (r *Reader) readLine() (args [][]byte, complete bool, err error) {
 		return nil, false, &ProtocolError{"too big inline request"}
 	}
 	if !complete {
-		return nil, false, nil
+		return nil, false, r.reserveLine(len(line))
 	}
+	r.reserved = 0
 	r.at += len(line) + 1
 	args, balanced := SplitLine(line)
 	if !balanced {
 		return nil, false, &ProtocolError{"unbalanced quotes in request"}
 	}
 	return args, true, nil
+}
+
+// reserveLine reserves the largest buffer once an incomplete line has outgrown SmallWord.
+func (r *Reader) reserveLine(length int) error {
+	if length <= SmallWord || r.reserved > 0 || r.Reserve == nil {
+		return nil
+	}
+	r.reserved = maxLine * bufferStep
+	if r.Reserve(r.reserved) != nil {
+		return &ProtocolError{"no memory for a long inline request"}
+	}
+	return nil
 }
 
 const whiteSpace = " \t\r\n\v\f\x00"

@@ -39,11 +39,13 @@ type Notifier struct {
 	wake    chan struct{} // requests a check from Run
 
 	trackers, broadcasters atomic.Int64 // see StartTracking
+	// announced has the floor of the last flush of each database. Only Observe uses it, whose calls do not overlap.
+	announced map[int]int64
 }
 
 // New returns a Notifier. The caller must call Run.
 func New(cfg Config) *Notifier {
-	n := &Notifier{cfg: cfg, wake: make(chan struct{}, 1)}
+	n := &Notifier{cfg: cfg, wake: make(chan struct{}, 1), announced: make(map[int]int64)}
 	n.setting.Store(new(setting))
 	return n
 }
@@ -119,6 +121,7 @@ func (n *Notifier) eventsOf(t *replication.Transition) (events []event) {
 func (n *Notifier) Observe(t replication.Transition) {
 	key := t.After.Key
 	if replication.IsInternalKey(key) {
+		n.announceFlush(&t.After)
 		return
 	}
 	n.invalidate(&t)

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/protocol7/snakes/node/internal/database/collection"
+	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/service/pubsub"
 	"github.com/protocol7/snakes/node/token"
 	"github.com/protocol7/snakes/replication"
@@ -45,15 +46,45 @@ type Change struct {
 	// Name is set only in BroadcastScope.
 	Key, Name string
 	After     Digest
+	// IsFlush is set if a whole database was flushed. Key is then its prefix.
+	IsFlush bool
 }
 
 // ChangeOf decodes a message in TrackingScope or BroadcastScope.
 func ChangeOf(m *pubsub.Message) Change {
+	if m.Kind == pubsub.Shard {
+		return Change{Key: string(m.Payload), IsFlush: true}
+	}
 	c := Change{Key: m.Channel, After: Digest(binary.BigEndian.Uint64(m.Payload))}
 	if m.Scope == BroadcastScope {
 		c.Key, c.Name, _ = strings.Cut(string(m.Payload[8:]), " ") // keys contain no spaces
 	}
 	return c
+}
+
+// flushChannel announces the flushes of databases in both scopes. It is sharded, so that no key or pattern matches it.
+const flushChannel = "flush"
+
+// FollowFlushes subscribes s to the flushes of all databases.
+func FollowFlushes(s *pubsub.Subscriber) error { return s.Subscribe(pubsub.Shard, flushChannel) }
+
+// announceFlush delivers a message if a record is the first head with a new flush. The keys of that database cause
+// their own messages only when they are swept, which can take many seconds.
+func (n *Notifier) announceFlush(r *replication.Record) {
+	number := head.NumberOfHead(r.Key)
+	if number == head.None || !n.isTracking() {
+		return
+	}
+	c := head.ControlOf(*r)
+	if c.Swept == c.Floor || n.announced[number] == c.Floor {
+		return
+	}
+	n.announced[number] = c.Floor
+	for _, scope := range []string{TrackingScope, BroadcastScope} {
+		n.cfg.Hub.DeliverLocal(pubsub.Message{
+			Kind: pubsub.Shard, Scope: scope, Channel: flushChannel, Payload: []byte(head.Prefix(number)),
+		})
+	}
 }
 
 // PrefixPattern returns the pattern in BroadcastScope for the names that start with prefix.

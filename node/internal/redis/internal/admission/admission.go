@@ -53,6 +53,13 @@ func (r *Reservation) Grow(n int64) error {
 	return err
 }
 
+// TryGrow is GrowOptionally without waiting. It reports whether it has succeeded.
+func (r *Reservation) TryGrow(n int64) bool {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return r.GrowOptionally(ctx, n) == nil
+}
+
 // GrowOptionally is Grow for optional memory. A failure does not count as an overload.
 func (r *Reservation) GrowOptionally(ctx context.Context, n int64) error {
 	a := r.account

@@ -2,6 +2,8 @@ package keyspace
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/protocol7/snakes/disk"
@@ -36,5 +38,33 @@ func TestKeysThatAreDeletedBeforeTheirNameIsReadAreSkipped(t *testing.T) {
 				t.Errorf("Scan: got %q, %v, want only %s", names, err, s.keys[1])
 			}
 		})
+	}
+}
+
+// paddedNames gives each key a name of the maximum length.
+type paddedNames struct{}
+
+func (paddedNames) Note(_, _ string) {}
+
+func (paddedNames) Name(key string) (string, error) {
+	return key + strings.Repeat(" ", MaxName-len(key)), nil
+}
+
+func TestKeysLimitsTheBytesOfAPage(t *testing.T) {
+	s := newSortedKeys(100)
+	d := (&Keyspace{Coordinator: s, Store: s}).Database(0, replication.LevelDefault).WithLongNames(paddedNames{})
+	var keys []string
+	for names, err := range d.Keys(nil) {
+		size := 0
+		for _, name := range names {
+			size += cap(name)
+			keys = append(keys, "0/"+strings.TrimSpace(string(name)))
+		}
+		if err != nil || size > replication.MaxSpan*NameBytes+MaxName {
+			t.Fatalf("got a page of %d bytes, and %v", size, err)
+		}
+	}
+	if !slices.Equal(keys, s.keys) {
+		t.Errorf("got %q, want each key once", keys)
 	}
 }

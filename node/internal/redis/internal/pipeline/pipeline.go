@@ -21,7 +21,9 @@ const longWait = replication.RequestTimeout - 2*time.Second
 type Config struct {
 	// Reads and Writes limit the operations in flight, and Responses the memory for replies.
 	Reads, Writes, Responses admission.Limit
-	Copies                   CopyCounter
+	// Loans limits the replies to writes that have no memory from Responses, see Replies.Borrow.
+	Loans  admission.Limit
+	Copies CopyCounter
 	// WriteBackAll is engine.Engine.WriteBackAll.
 	WriteBackAll func(ctx context.Context, database int) error
 	Metrics      *metrics.Commands
@@ -51,6 +53,7 @@ type Pipeline struct {
 func New(client replication.Client, maxValue int64) *Pipeline {
 	p := &Pipeline{client: client}
 	p.Replies.memory = p.Replies.account.NewReservation()
+	p.Replies.loan = p.Replies.loans.NewReservation()
 	p.Replies.limit = max(minReplyLimit, 2*maxValue)
 	return p
 }
@@ -59,6 +62,7 @@ func New(client replication.Client, maxValue int64) *Pipeline {
 func (p *Pipeline) Configure(config *Config) {
 	p.config = config
 	p.Replies.account.Limit = &config.Responses
+	p.Replies.loans.Limit = &config.Loans
 }
 
 // BeginWrite returns the context for a stage or a command that may write, or an error if the client has

@@ -1,11 +1,11 @@
 package pipeline
 
 import (
-	"context"
 	"fmt"
 	"sync/atomic"
 
 	"github.com/protocol7/snakes/node/internal/frontend/backpressure"
+	"github.com/protocol7/snakes/node/internal/frontend/errkind"
 	"github.com/protocol7/snakes/node/internal/redis/command"
 	"github.com/protocol7/snakes/node/internal/redis/internal/admission"
 	"github.com/protocol7/snakes/node/internal/redis/internal/errreply"
@@ -34,6 +34,8 @@ type Replies struct {
 	used    atomic.Int64 // the engine charges it from its own goroutines
 	account admission.Account
 	memory  admission.Reservation
+	loans   admission.Account
+	loan    admission.Reservation // see Borrow
 	// shortage is the error with which ReserveKeyless has failed in this batch, or nil.
 	shortage error
 }
@@ -62,6 +64,7 @@ func (b *Replies) IsBackedUp() bool { return b.used.Load() > maxBacklog }
 // Release frees the memory of the replies, which have been sent.
 func (b *Replies) Release() {
 	b.memory.ShrinkTo(0)
+	b.loan.ShrinkTo(0)
 	b.used.Store(0)
 	b.shortage = nil
 }
@@ -99,9 +102,27 @@ func (b *Replies) TryCover() bool {
 	if b.AreSmall() || missing <= 0 {
 		return true
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return b.memory.GrowOptionally(ctx, missing) == nil
+	return b.memory.TryGrow(missing)
+}
+
+// Borrow bounds the replies to writes, which must be sent even if Settle finds no memory for them. A transaction calls
+// it before its commit, and is rolled back after an error. It does not wait.
+func (b *Replies) Borrow() error {
+	missing := b.used.Load() - b.memory.Held() - b.loan.Held()
+	if missing > backpressure.SmallBody && !b.loan.TryGrow(missing) {
+		b.loans.Limit.OnOverload()
+		return errkind.ErrOverloaded
+	}
+	return nil
+}
+
+// Settle reserves the memory for the replies of a finished stage, which then need no loan.
+func (b *Replies) Settle() error {
+	err := b.Reserve(0)
+	if err == nil {
+		b.loan.ShrinkTo(0)
+	}
+	return err
 }
 
 // Reserve ensures that there is memory for the unsent replies and for expected more bytes.
@@ -147,14 +168,6 @@ func (b *Replies) ReserveKeyless(reply resp.Reply) resp.Reply {
 		return errreply.ForRead(b.shortage)
 	}
 	return reply
-}
-
-// ReserveMore reserves n more bytes for a reply that is built in parts.
-func (b *Replies) ReserveMore(n int64) error {
-	if b.memory.Held()+n > b.limit {
-		return b.ErrTooLarge()
-	}
-	return b.memory.Grow(n)
 }
 
 // IsFull reports whether the replies should be sent before more commands are added.

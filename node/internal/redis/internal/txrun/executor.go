@@ -146,7 +146,11 @@ func (t *transaction) run(tx *engine.Tx) (err error) {
 	}
 	t.held = r.held
 	t.isVital = r.hasPopped && r.held == 0 // a hold would deliver the elements again
-	return t.chargeReply(0)
+	err = t.chargeReply(0)
+	if err == nil && !t.ReadOnly && e.Env != nil && t.replyBytes > pipeline.SmallReply { // a forwarded reply is small
+		err = e.Pipeline.Replies.Borrow()
+	}
+	return err
 }
 
 // chargeReply accounts for the memory of the reply, and of the messages that have arrived with it.
@@ -313,7 +317,7 @@ func (e *Executor) admitAndExecute(stage []*transaction, started time.Time) erro
 func (e *Executor) finish(elapsed time.Duration, stage ...*transaction) {
 	p := e.Pipeline
 	p.EndStage(elapsed)
-	shortage := p.Replies.Reserve(0)
+	shortage := p.Replies.Settle()
 	for _, t := range stage {
 		number := t.names.Number
 		if t.Err == nil && t.Stamp == 0 && t.replyBytes > pipeline.SmallReply {
