@@ -389,6 +389,27 @@ func TestFullQuotaCountsPagesAndAllowsDraining(t *testing.T) {
 	wantDrainable(c, t)
 }
 
+func TestFullQuotaLetsKnownWorkersStartByDefault(t *testing.T) {
+	t.Parallel()
+	n := runShared(t, nodetest.SharedTokens+"write "+nodetest.CacheToken+" name=jobs db=9 max-size=1MiB\n")
+	n.createDatabase(t, head.Settings{})
+	c := n.DialDatabaseAs(t, nodetest.CacheToken)
+	c.Want("rpush rq:queue:default 1", "1")
+	n.DialDatabaseAs(t, nodetest.AdminToken).Want("setrange ballast 1048575 x", "1048576")
+	nodetest.Await(t, "a full quota", func() bool { return n.store.Usage("9/").Bytes >= 1<<20 })
+	time.Sleep(20 * time.Millisecond) // a quota reuses its last measurement of the store for 10 ms
+	c.Want("set new x", "-OOM ...")
+	c.Want("sadd _kombu.binding.celery celery", "1")
+	c.Want("hset rq:worker:a birth 1", "1")
+	c.Want("set new x", "-OOM ...")
+	c.Want("hset rq:worker:b birth "+strings.Repeat("w", 60<<10), "1")
+	if got := c.Do("set", "rq:worker:c", strings.Repeat("w", 200<<10)); !strings.HasPrefix(got, "-OOM") {
+		t.Errorf("beyond the allowance: got %s", got)
+	}
+	c.Want("blpop rq:queue:default 1", "[rq:queue:default 1]")
+	c.Want("zadd rq:wip:default 1 1", "1")
+}
+
 func TestFullIndexAllowsDraining(t *testing.T) {
 	t.Parallel()
 	n := runSmall(t, smallIndex)

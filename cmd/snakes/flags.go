@@ -50,7 +50,7 @@ const (
 )
 
 const databasesUsage = "`NUMBERS` of the Redis databases to create before their first use, such as 0-15, " +
-	"or 0-8,9:redeliver to also switch on redelivery"
+	"or 0-8,9:redeliver to also redeliver all lost pops"
 
 // newKeysFlag returns the value of --keys. It starts empty, because the default differs from both
 // choices: see setKeys.

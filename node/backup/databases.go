@@ -15,8 +15,9 @@ import (
 // their versions have no meaning.
 type AtomicDatabase struct {
 	Number int `json:"number"`
-	// Redeliver is the setting of that name.
-	Redeliver bool `json:"redeliver,omitempty"`
+	// Redeliver is set if redelivery applies to all pops, and NoRedelivery if it is off. Otherwise it applies to jobs.
+	Redeliver    bool `json:"redeliver,omitempty"`
+	NoRedelivery bool `json:"no_redelivery,omitempty"`
 	// Omitted is set if the backup lacks the database, because a restore of it had not finished.
 	Omitted bool `json:"omitted,omitempty"`
 	// Suspect is set if a recovery may have left parts of transactions in the database.

@@ -3,6 +3,7 @@ package databases
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"runtime"
 	"strings"
 	"testing"
@@ -100,6 +101,37 @@ func TestPopsAreRedeliveredUnlessDeliveredOrDeleted(t *testing.T) {
 	c.Want("ttl scores", "9...")
 	c.Want("llen large", "1")
 	c.Want("exists deleted", "0")
+}
+
+func TestRedeliveryCoversOnlyJobsByDefault(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("acknowledgements are tracked only on Linux")
+	}
+	t.Parallel()
+	for setting, want := range map[string]string{"": "3", "?redeliver=false": "0"} {
+		t.Run("setting "+setting, func(t *testing.T) {
+			t.Parallel()
+			a := embedded.Run(t, node.Config{})
+			a.AwaitStatus(t, nodetest.AdminToken, "PUT /-/databases/9"+setting, http.StatusOK)
+			c := a.DialDatabase(t)
+			c.Do("rpush", "large", strings.Repeat("x", 500_000))
+			c.Do("rpush", "queue:default", `{"class":"Job","jid":"1"}`)
+			c.Do("rpush", "celery", `{"body":"","properties":{"delivery_tag":"1","delivery_info":{}}}`)
+			c.Want("rpush rq:queue:default 1", "1")
+			c.Want("rpush queue:tokens 1", "1")
+			c.Do("rpush", "queue:mixed", `{"class":"Job","jid":"2"}`, "token")
+
+			// This client reads nothing, so its machine never acknowledges the end of the replies.
+			stuck := a.DialDatabase(t)
+			_ = stuck.Conn.(*net.TCPConn).SetReadBuffer(4096)
+			stuck.Send("rpop large", "lpop queue:tokens", "lpop queue:mixed 2",
+				"rpop queue:default", "lmpop 1 celery right", "lpop rq:queue:default", "set done 1")
+			nodetest.Await(t, "the pops", func() bool { return c.Do("exists", "done") == "1" })
+			a.AwaitHolds(t, 0)
+			c.Want("exists queue:default celery rq:queue:default", want)
+			c.Want("exists queue:tokens queue:mixed large", "0")
+		})
+	}
 }
 
 func TestARevokedTokenReleasesItsWaiter(t *testing.T) {

@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	case watermillLibrary.name:
 		driveWatermill()
 	case brpop.name:
-		driveList(connect(9, token))
+		driveList(connect(7, adminToken))
 	case brpopWithoutRedelivery.name:
 		driveList(connect(8, adminToken))
 	case httpQueue.name:

@@ -101,7 +101,7 @@ func (b *testbed) startNodes(tokenOptions ...string) *testbed {
 		b.servers = append(b.servers, n)
 	}
 	b.awaitMaster()
-	b.runCommand(0, "db", "create", "9", "--redeliver")
+	b.runCommand(0, "db", "create", "7", "--redeliver") // for brpop; the libraries need no setting
 	return b
 }
 

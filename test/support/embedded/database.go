@@ -23,20 +23,20 @@ func RunWithDatabase9(t *testing.T) *Node {
 // CreateDatabase creates database 9.
 func (n *Node) CreateDatabase(t testing.TB) {
 	t.Helper()
-	n.createDatabase(t, false)
+	n.createDatabase(t, client.RedeliverJobs)
 }
 
-// CreateRedeliveringDatabase creates database 9 with redelivery.
+// CreateRedeliveringDatabase creates database 9 with redelivery of all pops.
 func (n *Node) CreateRedeliveringDatabase(t testing.TB) {
 	t.Helper()
-	n.createDatabase(t, true)
+	n.createDatabase(t, client.RedeliverAll)
 }
 
-func (n *Node) createDatabase(t testing.TB, redeliver bool) {
+func (n *Node) createDatabase(t testing.TB, redelivery string) {
 	t.Helper()
 	nodetest.Await(t, "a ready node", func() bool { return n.IsReady(t) })
 	// On a busy machine, a member can miss a deadline. The request is idempotent.
-	n.AwaitStatus(t, nodetest.AdminToken, fmt.Sprint("PUT /-/databases/9?redeliver=", redeliver), http.StatusOK)
+	n.AwaitStatus(t, nodetest.AdminToken, "PUT /-/databases/9?redelivery="+redelivery, http.StatusOK)
 }
 
 // Block sends a blocking command to database 9 on a new connection, and waits until it has found nothing.

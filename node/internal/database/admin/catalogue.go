@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/database/store"
@@ -131,4 +132,12 @@ func (c *Catalogue) CheckRestore(ctx context.Context, number int, replace bool) 
 		return Info{}, err
 	}
 	return Info{Number: number}, nil
+}
+
+// CheckSettings returns an error that wraps errkind.ErrDatabaseState if some node would forget the settings.
+func (c *Catalogue) CheckSettings(s head.Settings) error {
+	if err := c.cfg.CheckFeature(membership.NoRedelivery); err != nil && s.NoRedelivery {
+		return errkind.Errorf(errkind.ErrDatabaseState, "%v", err)
+	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/backup"
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/head"
@@ -104,13 +105,21 @@ func (r *Restore) Finish(ctx context.Context, saved *backup.AtomicDatabase, isSu
 }
 
 func (r *Restore) open(ctx context.Context, saved *backup.AtomicDatabase) error {
+	var settings head.Settings
+	if saved != nil {
+		settings = head.Settings{Redeliver: saved.Redeliver, NoRedelivery: saved.NoRedelivery && !saved.Redeliver}
+	}
+	if err := r.recovery.cfg.CheckFeature(membership.NoRedelivery); err != nil && settings.NoRedelivery {
+		r.recovery.cfg.Logger.Warn("restored a database with the default redelivery", "db", r.number, "error", err)
+		settings.NoRedelivery = false
+	}
 	return r.step(ctx, func(tx engine.AdminTx) error {
 		h := tx.Head()
 		h.State = head.Ready
 		if saved == nil {
 			return nil
 		}
-		h.Redeliver = saved.Redeliver
+		h.Settings = settings
 		for _, held := range saved.Holds {
 			ends := r.recovery.cfg.Replica.Time.FromWall(held.Ends)
 			h.Holds = append(h.Holds,

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/protocol7/snakes/membership"
 	"github.com/protocol7/snakes/node/internal/database/engine"
 	"github.com/protocol7/snakes/node/internal/database/head"
 	"github.com/protocol7/snakes/node/internal/frontend/errkind"
@@ -56,5 +57,35 @@ func TestRestoreReplacesADatabaseAndExposesNothingPartial(t *testing.T) {
 		if info, err := n.Catalogue.Info(ctx, 9); err != nil || info.Keys != 4 || !info.Redeliver || info.State != head.Ready {
 			t.Errorf("got %+v, %v", info, err)
 		}
+	})
+}
+
+func TestNoRedeliveryNeedsTheFeatureAndSurvivesARestore(t *testing.T) {
+	withUncachedNode(t, func(t *testing.T, n *backupNode) {
+		ctx := t.Context()
+		off := head.Settings{NoRedelivery: true}
+		n.must(n.Catalogue.CheckSettings(off))
+		n.must(n.Engine.Configure(ctx, 9, off))
+		_, databases := n.snapshot(nil)
+		wantRestored := func(want head.Settings) {
+			t.Helper()
+			n.must(n.Engine.Configure(ctx, 9, head.Settings{Redeliver: true}))
+			restore, err := n.Recovery.BeginRestore(ctx, 9, true)
+			n.must(err)
+			n.must(restore.Finish(ctx, &databases[0], false))
+			if info, err := n.Catalogue.Info(ctx, 9); err != nil || info.Settings != want {
+				t.Errorf("got %+v, %v, want %+v", info.Settings, err, want)
+			}
+		}
+		wantRestored(off)
+
+		n.Catalogue.cfg.CheckFeature = func(f membership.Feature) error {
+			return &membership.FeatureError{Feature: f, Nodes: []string{"old"}}
+		}
+		if err := n.Catalogue.CheckSettings(off); !errors.Is(err, errkind.ErrDatabaseState) {
+			t.Errorf("beside an older node: got %v", err)
+		}
+		n.must(n.Catalogue.CheckSettings(head.Settings{Redeliver: true}))
+		wantRestored(head.Settings{})
 	})
 }

@@ -228,7 +228,9 @@ func (s *Snapshot) includes(e replication.Entry) bool {
 func (s *Snapshot) Databases(toWall func(ends int64) int64) (all []backup.AtomicDatabase) {
 	for _, number := range slices.Sorted(maps.Keys(s.heads)) {
 		h := s.heads[number]
-		database := backup.AtomicDatabase{Number: number, Redeliver: h.Redeliver, Omitted: !hasContent(h)}
+		database := backup.AtomicDatabase{
+			Number: number, Redeliver: h.Redeliver, NoRedelivery: h.NoRedelivery, Omitted: !hasContent(h),
+		}
 		database.Suspect = s.suspect[number] && hasContent(h)
 		for _, held := range h.Holds {
 			database.Holds = append(database.Holds,

@@ -43,8 +43,9 @@ func newAllowances(limit int64) *allowances {
 
 // beginPass discards the changes of a pass that was not saved.
 //
-// In a database with redelivery, each scope starts with an allowance, because Celery and RQ workers register before
-// their first pop. Only pops refill it, so other writes cannot use up the reserves.
+// If a database redelivers all pops, each scope starts with an allowance, because workers of unknown libraries may
+// register before their first pop. Elsewhere only the writes of known workers have it. Only pops refill it, so other
+// writes cannot use up the reserves.
 func (a *allowances) beginPass(now time.Time, settings head.Settings) {
 	clear(a.changed)
 	a.now = now
@@ -63,7 +64,8 @@ func (a *allowances) save() {
 }
 
 // SharedAllowance returns how many bytes the clients with a policy may still add to a database without space.
-func (e *Engine) SharedAllowance(number int, policy Policy) int64 {
+// isWorker is as for Tx.NoteWorker.
+func (e *Engine) SharedAllowance(number int, policy Policy, isWorker bool) int64 {
 	l := e.lane(number)
 	if l == nil {
 		return 0
@@ -73,28 +75,32 @@ func (e *Engine) SharedAllowance(number int, policy Policy) int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	committed := allowances{saved: a.saved, now: time.Now(), lasting: a.savedLasting}
-	return committed.get(scope).bytes
+	return committed.get(scope, isWorker).bytes
 }
 
-func (a *allowances) get(scope string) allowance {
+func (a *allowances) get(scope string, isWorker bool) allowance {
+	lasting := a.lasting
+	if isWorker {
+		lasting = baseAllowance
+	}
 	current, found := a.changed[scope]
 	if !found {
 		current, found = a.saved[scope]
 	}
-	if !found || a.now.Sub(current.poppedAt) >= allowanceTime && current.bytes > a.lasting {
-		current.bytes = a.lasting
+	if !found || a.now.Sub(current.poppedAt) >= allowanceTime && current.bytes > lasting {
+		current.bytes = lasting
 	}
 	return current
 }
 
 // add adds what a pop has earned.
 func (a *allowances) add(scope string, bytes int64) {
-	a.changed[scope] = allowance{min(a.get(scope).bytes+bytes, a.limit), a.now}
+	a.changed[scope] = allowance{min(a.get(scope, false).bytes+bytes, a.limit), a.now}
 }
 
 // spend deducts bytes, and reports whether the allowance was large enough.
-func (a *allowances) spend(scope string, bytes int64) bool {
-	current := a.get(scope)
+func (a *allowances) spend(scope string, bytes int64, isWorker bool) bool {
+	current := a.get(scope, isWorker)
 	if bytes > current.bytes {
 		return false
 	}

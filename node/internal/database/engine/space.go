@@ -24,6 +24,10 @@ func (tx *Tx) NoteRemoval(growth int64) {
 // producers would otherwise take from the workers.
 func (tx *Tx) NotePush() { tx.isPush = true }
 
+// NoteWorker records that the transaction has written a key with which a known worker registers. It then has an
+// allowance even before the first pop.
+func (tx *Tx) NoteWorker() { tx.isWorker = true }
+
 // ShareAllowance passes the allowance of a transaction that has only popped a job to the clients of its scope.
 func (tx *Tx) ShareAllowance() {
 	tx.requireLane()
@@ -65,7 +69,7 @@ func (tx *Tx) checkGrowth() error {
 	}
 	scope, _ := tx.transaction.Policy.Scope()
 	cost := max(tx.growth, itemOverhead*int64(len(tx.created))) // new keys need memory even without growth
-	if !tx.round.allowances.spend(scope, cost) {
+	if !tx.round.allowances.spend(scope, cost, tx.isWorker) {
 		return err
 	}
 	return tx.admit(true)

@@ -69,8 +69,8 @@ type Tx struct {
 	growth  int64
 	created []string
 	// removalGrowth is the part of growth that removals have caused.
-	removalGrowth     int64
-	isRemoval, isPush bool
+	removalGrowth               int64
+	isRemoval, isPush, isWorker bool
 	// changesHead is set if the transaction has an effect other than expiry.
 	changesHead bool
 }

@@ -29,8 +29,12 @@ const (
 
 // Settings are the options of a database.
 type Settings struct {
-	// Redeliver returns popped elements to their key if the reply does not reach the client.
+	// Redelivery returns popped elements to their key if the reply does not reach the client. By default, it applies
+	// to the jobs of known libraries. Redeliver extends it to all elements, and NoRedelivery switches it off. At most
+	// one is set.
 	Redeliver bool `json:"redeliver,omitempty"`
+	// NoRedelivery needs membership.NoRedelivery, because release 1.15.0 drops it from the heads that it commits.
+	NoRedelivery bool `json:"no_redelivery,omitempty"`
 }
 
 // Control is the part of a head that is stored as JSON.

@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -46,10 +47,15 @@ var databaseRoutes = []Route{
 				Schema:      schema{"type": "boolean"},
 			},
 			{
-				Name: "redeliver",
-				Description: "`true` returns popped elements whose reply is lost, which can duplicate the tokens " +
-					"of a list-based semaphore; if omitted, an existing database keeps its setting",
-				Schema: schema{"type": "boolean"},
+				Name: "redelivery",
+				Description: "the popped elements that return if their reply is lost: `jobs` (the default), `all` or " +
+					"`off`; if omitted, an existing database keeps its setting",
+				Schema: schema{"type": "string", "enum": slices.Sorted(maps.Keys(redeliverySettings))},
+			},
+			{
+				Name:        "redeliver",
+				Description: "`true` means `redelivery=all`, and `false` means `redelivery=off`",
+				Schema:      schema{"type": "boolean"},
 			},
 			flagParameter("copy", "`1` creates database 0 with a copy of the keys without a number"),
 			flagParameter("force", "`1` creates database 0 even if Redis clients of an earlier release lose sight of "+
@@ -140,20 +146,55 @@ func addHealth(databases []client.Database, all []dbhealth.Record) []client.Data
 // describeDatabase returns a database as clients see it.
 func describeDatabase(info admin.Info) client.Database {
 	return client.Database{
-		Number:    info.Number,
-		State:     string(info.State),
-		Redeliver: info.Redeliver,
-		Keys:      info.Keys,
-		Held:      info.Held,
-		Suspect:   info.Suspect,
+		Number:     info.Number,
+		State:      string(info.State),
+		Redelivery: redeliveryOf(info.Settings),
+		Redeliver:  info.Redeliver,
+		Keys:       info.Keys,
+		Held:       info.Held,
+		Suspect:    info.Suspect,
 	}
+}
+
+// redeliverySettings has the settings for each value of the parameter redelivery.
+var redeliverySettings = map[string]head.Settings{
+	client.RedeliverJobs:    {},
+	client.RedeliverAll:     {Redeliver: true},
+	client.RedeliverNothing: {NoRedelivery: true},
+}
+
+func redeliveryOf(s head.Settings) string {
+	switch {
+	case s.Redeliver:
+		return client.RedeliverAll
+	case s.NoRedelivery:
+		return client.RedeliverNothing
+	}
+	return client.RedeliverJobs
+}
+
+// parseSettings returns the settings of a database, which are the defaults if the request has none.
+func (args arguments) parseSettings() (head.Settings, error) {
+	name, hasName := args.lookup("redelivery")
+	settings, isKnown := redeliverySettings[name]
+	switch {
+	case hasName && args.hasAny("redeliver"):
+		return settings, errkind.Errorf(errkind.ErrBadParameter, "Pass either redelivery or redeliver.")
+	case hasName && !isKnown:
+		return settings, errkind.Errorf(errkind.ErrBadParameter,
+			"redelivery must be jobs, all or off, not %q.", errkind.Truncate(name))
+	case args.hasAny("redeliver"):
+		isOn, err := args.parseBool("redeliver")
+		return head.Settings{Redeliver: isOn, NoRedelivery: !isOn}, err
+	}
+	return settings, nil
 }
 
 func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) error {
 	if isAtomic, err := args.parseBool("atomic"); err != nil || !isAtomic && args.hasAny("atomic") {
 		return errkind.Errorf(errkind.ErrBadParameter, "Every database is atomic. Omit the parameter atomic.")
 	}
-	redeliver, err := args.parseBool("redeliver")
+	settings, err := args.parseSettings()
 	if err != nil {
 		return err
 	}
@@ -161,8 +202,10 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	if err != nil {
 		return err
 	}
-	settings := head.Settings{Redeliver: redeliver}
-	fields := requestlog.AppendTokenName([]any{"database", number, "redeliver", redeliver}, w.Grant)
+	if err := a.Databases.Catalogue.CheckSettings(settings); err != nil {
+		return err
+	}
+	fields := requestlog.AppendTokenName([]any{"database", number, "redelivery", redeliveryOf(settings)}, w.Grant)
 	var isNew bool
 	switch force := args.hasAny("force"); {
 	case !args.hasAny("copy"):
@@ -186,7 +229,7 @@ func (a *API) createDatabase(w *web.Response, r *http.Request, args arguments) e
 	if err != nil {
 		return fmt.Errorf("read database: %w", err)
 	}
-	if args.hasAny("redeliver") && info.Settings != settings {
+	if args.hasAny("redelivery", "redeliver") && info.Settings != settings {
 		if err := a.Databases.Engine.Configure(ctx, number, settings); err != nil {
 			return fmt.Errorf("configure database: %w", err)
 		}

@@ -21,10 +21,22 @@ func (r *runner) finishPop(c *pipeline.Call, reply resp.Reply) {
 	if c.Command.Has(command.Pops) {
 		r.tx.ShareAllowance()
 	}
-	if c.Command.Undo == nil || !r.tx.Settings().Redeliver {
+	settings := r.tx.Settings()
+	if c.Command.Undo == nil || settings.NoRedelivery {
 		return
 	}
-	r.held = r.tx.Hold(r.changedKey, encodeUndo(c, reply), r.changedEnds)
+	if settings.Redeliver || hasPoppedOnlyJobs(r.changedKey, c, reply) {
+		r.held = r.tx.Hold(r.changedKey, encodeUndo(c, reply), r.changedEnds)
+	}
+}
+
+// hasPoppedOnlyJobs reports whether a pop has taken elements of a list that are all jobs.
+func hasPoppedOnlyJobs(key string, c *pipeline.Call, reply resp.Reply) bool {
+	if !c.Command.Has(command.Pops) {
+		return false
+	}
+	elements := c.Command.UndoPop(c.Args, reply)[1:] // after LPUSH or RPUSH
+	return !slices.ContainsFunc(elements, func(element []byte) bool { return !isJob(key, element) })
 }
 
 // encodeUndo returns the command that adds the elements of a pop again, without its key. Each argument is preceded by

@@ -181,6 +181,9 @@ func (r *runner) apply(effects command.Traits, key string, apply command.ApplyFu
 		} else if effects.Has(command.Pushes) {
 			r.tx.NotePush()
 		}
+		if IsWorkerKey(key) {
+			r.tx.NoteWorker()
+		}
 		// A script that only rotates a list can find its element there again.
 		r.hasPopped = r.hasPopped || effects.Has(command.Takes) || effects.Has(command.Pops) && !r.isInScript
 		r.store(key, d, v.Ends)
