@@ -115,6 +115,7 @@ system_wait='
   test/faults:InARollingUpgrade         pubsub
   test/faults:CheckFinds                all
   test/programs/queues:TwentyFaults     all
+  test/faults:CheckOfOffers             cluster
   test/faults:UnderCommonFaults         cluster redis
   test/faults:ZonesOnThreeMembers       cluster redis
   test/faults:ThePreviousRelease        cluster

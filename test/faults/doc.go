@@ -87,6 +87,10 @@
 //   - At the default level or quorum, the operations of each key are linearizable. The results count
 //     repeated writes as "twice". Keys for which Porcupine times out are counted as undecided.
 //
+// TestCheckOfOffersUnderCommonFaults delays all links, so that writes take one round trip. It runs
+// 'snakes check' during faults and a rolling upgrade, and requires that each node's offers are taken
+// between the faults.
+//
 // TestCollectionsUnderFaults has a separate workload, whose properties collections.Check
 // lists.
 //
