@@ -59,3 +59,42 @@ func TestBatchesOfSmallWriteBacksFitIntoASmallQueue(t *testing.T) {
 		inOneRound(all[0], all[1:]...)
 	})
 }
+
+func largeWriteBack(key string) replication.Record {
+	r := replication.Record{Key: key, Value: make([]byte, 1<<20)}
+	r.Version.Timestamp = version.WriteBackAt(time.Now().UnixNano(), 0)
+	return r
+}
+
+func TestAWriteBackOfAFewLargeValuesIsOneCall(t *testing.T) {
+	for values, want := range map[int]int{3: 1, 4: 4} {
+		inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
+			var records []replication.Record
+			for i := range values {
+				records = append(records, largeWriteBack(fmt.Sprint("9/", i)))
+			}
+			_, _, err := cl["a"].WriteBack(replication.EnsureDeadline(t.Context()), records, replication.LevelQuorum)
+			if got := cl["a"].countCalls("write"); got != want || err != nil {
+				t.Errorf("%d values: got %d calls and the error %v, want %d", values, got, err, want)
+			}
+		})
+	}
+}
+
+func TestAWriteBackKeepsTheBaseThatItsCallerHasSet(t *testing.T) {
+	inCluster(t, "ab", setup{}, func(t *testing.T, cl cluster) {
+		renewal := largeWriteBack("9/k")
+		base := renewal
+		base.Version = at(-1)
+		cl["a"].peers.write = func(id string, records []replication.Record) []replication.Outcome {
+			if !records[0].IsRenewal() {
+				t.Error("the peer gets the whole value")
+			}
+			return cl[id].Replica.Write(records)
+		}
+		records := []replication.Record{renewal.WithBase(base)}
+		if _, _, err := cl["a"].WriteBack(replication.EnsureDeadline(t.Context()), records, replication.LevelQuorum); err != nil {
+			t.Error(err)
+		}
+	})
+}

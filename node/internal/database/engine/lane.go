@@ -145,7 +145,7 @@ func newLane(e *Engine, number int) *lane {
 		return e.store.storeEntries(ctx, number, records, l)
 	}
 	l.series.CheckRetry = l.checkRetry
-	l.writeBacks = newWriteBacks(e.cfg.Replica.Origin(), store, e.store.fetchOmitted, l.signal)
+	l.writeBacks = newWriteBacks(e.cfg.Replica.Origin(), store, e.store, l.signal)
 	return l
 }
 

@@ -202,3 +202,19 @@ func TestWritesThatWaitForALargeWriteThroughShareACommit(t *testing.T) {
 		}
 	})
 }
+
+func TestAHeadIsTrimmedLaterOnALongLink(t *testing.T) {
+	check(t, func(w *world) {
+		w.create()
+		time.Sleep(5 * time.Second) // for the maintenance after a creation
+		p := w.all()[0]
+		p.distance.Store(int64(100 * time.Millisecond))
+		must(w.increment(p, "9/n", 0))
+		time.Sleep(450 * time.Millisecond)
+		early := len(p.localHead().Entries)
+		time.Sleep(time.Second)
+		if late := len(p.localHead().Entries); early != 1 || late != 0 {
+			w.report(stuck, "the head had %d entries, and then %d", early, late)
+		}
+	})
+}

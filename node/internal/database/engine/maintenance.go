@@ -17,6 +17,8 @@ import (
 const (
 	// TickInterval is how often a node looks for maintenance work in its own store.
 	TickInterval = 100 * time.Millisecond
+	// tripsUntilTrim exceeds the round trips of a commit and its write-through.
+	tripsUntilTrim = 5
 	// TakeoverTime is how long a head must stay unchanged before other nodes than its writer maintain it.
 	TakeoverTime = time.Second
 	// garbageInterval is how often a node looks for garbage markers.
@@ -136,12 +138,19 @@ func (m *maintainer) step(ctx context.Context) (hasMore bool, err error) {
 	m.lane.redeliverer.redeliver(ctx, m.head.Holds, m.lane.cfg.Replica.Instant())
 	ctx = forMaintenance(ctx, h)
 	var trimErr error
-	if len(h.Entries) > 0 && idle >= TickInterval || h.Reserved != (head.Reservation{}) {
+	if len(h.Entries) > 0 && idle >= m.trimTime() || h.Reserved != (head.Reservation{}) {
 		trimErr = m.trim(ctx, h)
 	}
 	hasMore, expiryErr := m.expire(ctx, l.cfg.Replica.Instant())
 	sweepErr := m.continueSweep(ctx)
 	return hasMore || m.sweep != nil, errors.Join(trimErr, expiryErr, sweepErr)
+}
+
+// trimTime returns how long a head must be unchanged before its entries are removed. On a long link, a busy lane takes
+// longer than a tick from one commit to the next, and the trim would delay its clients.
+func (m *maintainer) trimTime() time.Duration {
+	cfg := m.lane.cfg
+	return max(TickInterval, tripsUntilTrim*cfg.Distance(cfg.Replica.Members.View().Self))
 }
 
 type maintainedHeadKey struct{}

@@ -81,13 +81,16 @@ func (s *storage) fetchOmitted(ctx context.Context, key string, e *head.Entry) (
 
 // addValues completes the records of a flight whose entries lack their values, and returns those to store. One
 // without a readable value does not hold up the others.
-func (f *flight) addValues(ctx context.Context, h *head.Head, fetch fetchFunc) (complete []record) {
+func (f *flight) addValues(ctx context.Context, h *head.Head, source omittedValues) (complete []record) {
 	for _, r := range f.records {
 		var err error
-		if e := h.Entries[r.Key]; e.LacksValue() {
-			r.Value, err = fetch(ctx, r.Key, e)
+		e := h.Entries[r.Key]
+		if e.LacksValue() {
+			r.Value, err = source.fetchOmitted(ctx, r.Key, e)
 		}
 		switch {
+		case err == nil && e.Omitted.Size >= largeWriteBack:
+			complete = append(complete, source.asRenewal(r))
 		case err == nil:
 			complete = append(complete, r)
 		case err != errReplaced:
@@ -100,4 +103,17 @@ func (f *flight) addValues(ctx context.Context, h *head.Head, fetch fetchFunc) (
 	return complete
 }
 
-type fetchFunc = func(ctx context.Context, key string, e *head.Entry) ([]byte, error)
+// asRenewal returns a write-back that names the local record as its base, if that has the same value. The store does
+// not cache large values, and peers cannot take an omitted one from the head, so they would need it whole.
+func (s *storage) asRenewal(r record) record {
+	if local, _ := s.LocalRecord(r.Key); local.Version.Wall < r.Version.Wall {
+		return r.WithBase(local)
+	}
+	return r
+}
+
+// omittedValues is the part of storage that completes the write-backs of entries that omit their values.
+type omittedValues interface {
+	fetchOmitted(ctx context.Context, key string, e *head.Entry) ([]byte, error)
+	asRenewal(r record) record
+}

@@ -84,3 +84,27 @@ func TestFetchOmittedAcceptsOnlyTheOmittedValue(t *testing.T) {
 		})
 	}
 }
+
+func TestTheWriteBackOfALargeOmittedValueIsARenewal(t *testing.T) {
+	const key = "9/key"
+	value := make([]byte, largeWriteBack)
+	omitting := &head.Entry{Stamp: 30, Value: value, Omitted: head.Omission{Since: 20, Size: largeWriteBack}}
+	for name, c := range map[string]struct {
+		local head.Entry
+		want  bool
+	}{
+		"current local record": {head.Entry{Stamp: 20, Value: value}, true},
+		"renewed local record": {head.Entry{Stamp: 30, Value: value}, false},
+		"stale local record":   {head.Entry{Stamp: 19, Value: append([]byte{1}, value[1:]...)}, false},
+	} {
+		withBackupNode(t, func(t *testing.T, n *backupNode) {
+			_, _, err := n.Node.WriteBack(t.Context(), []record{c.local.Record(key)}, replication.LevelQuorum)
+			n.must(err)
+			f := &flight{records: []record{omitting.Record(key)}}
+			h := &head.Head{Entries: map[string]*head.Entry{key: omitting}}
+			if got := f.addValues(t.Context(), h, n.Engine.store)[0].IsRenewal(); got != c.want {
+				t.Errorf("%s: got a renewal: %t, want %t", name, got, c.want)
+			}
+		})
+	}
+}
