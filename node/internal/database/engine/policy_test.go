@@ -33,7 +33,7 @@ func TestATransactionCannotLeaveItsScope(t *testing.T) {
 	}
 	// These reveal and change no key. Pages are reached only through the value of their key.
 	harmless := []string{"Abort", "Catch", "ChargeMembers", "ShareAllowance", "Growth", "NotePush", "NoteRemoval", "Pages", "Settings"}
-	harmless = append(harmless, "IsExclusive", "NoteReply", "MaxValue", "Lap", "Time")
+	harmless = append(harmless, "IsExclusive", "NoteReply", "NoteWorker", "MaxValue", "Lap", "Time")
 	planted := []string{"ExceedLimit", "KeptBytes", "ForgetHolds", "ForgetDirectKeys", "ForgetLacking", "IgnoreMissedHeads", "ForgetMarks", "OmitUnstoredValues", "ForgetTrees", "IgnoreNewerRecords"} // see export_test.go
 	for method := range reflect.TypeFor[*Tx]().Methods() {
 		if confined[method.Name] == nil && !slices.Contains(slices.Concat(harmless, planted), method.Name) {
