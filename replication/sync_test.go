@@ -48,6 +48,7 @@ func (cl cluster) run(t *testing.T) {
 	for _, n := range cl {
 		n.syncer(t)
 	}
+	synctest.Wait() // a node that has just started is not synced until its first exchanges
 }
 
 // pulled returns the writes that n has recorded as pulled from node id.
