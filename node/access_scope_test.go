@@ -55,6 +55,7 @@ func runShared(t testing.TB, tokens string) *sharedNode {
 // put stores a value without a token.
 func (n *sharedNode) put(t testing.TB, key, value string) replication.Receipt {
 	t.Helper()
+	<-n.members.SyncKnown()                    // as the port does before it admits clients
 	var backend access.Backend = n.replication // unlike the router, it works before the node is ready
 	if number := dbnumber.Of(key); number != head.None && n.databases.Store.HasHead(number) {
 		backend = n.router()

@@ -105,11 +105,12 @@ func TestStatusInJSONHasVerdictProblemsAndViews(t *testing.T) {
 	views := oneIsGone(now)
 	// one member is enough
 	views[0].Members.Members, views = views[0].Members.Members[:1], append(views[:1], views[2])
+	views[0].Members.Known, views[0].Members.Alive, views[0].Members.Quorum = 1, 1, 1
 	got, err := json.Marshal(newStatusReport(views, now))
 	cluster.Must(t, err)
 	want := strings.Join([]string{
-		`{"verdict":"OK","sentence":"The only member is alive and serves reads and writes. Writes stop if one more fails.","serves":"writes","problems":[],"severity":"ok","views":[`,
-		`{"id":"a0","server":"http://10.0.0.1:9000","members":{"cluster":"snakes","self":"a","known":3,"alive":2,"quorum":2,"writable":true,"self_id":"a0",`,
+		`{"verdict":"OK","sentence":"The only member is alive and serves reads and writes. There is no other copy of the data.","serves":"reads and writes","problems":[],"severity":"ok","views":[`,
+		`{"id":"a0","server":"http://10.0.0.1:9000","members":{"cluster":"snakes","self":"a","known":1,"alive":1,"quorum":1,"writable":true,"self_id":"a0",`,
 		`"protected":true,"exposed":false,"open_to_clients":false,"tls":false,"unready":[],"disk":{"free":5368709120,"size":10737418240,"latched":false,"full":false,"damaged":0,"free_inodes":0,"inodes":0},"tombstones":7,`,
 		`"members":[{"id":"a0","name":"a","address":"10.0.0.1:9000","state":"alive","version":"1.0.0","since":"2026-11-22T12:00:00Z","rtt_ms":0,`,
 		`"clock_skew_ms":0,"keys":17,"behind":0,"synced":true,"blocks":0}]}},`,

@@ -22,7 +22,7 @@ func codeForPhpredis(reply resp.Reply) string {
 func TestEveryKindOfErrorHasItsReply(t *testing.T) {
 	want := make(map[string]string)
 	for codes, names := range map[string]string{ // for a read and for a write
-		"TRYAGAIN TRYAGAIN": "read-only joining behind fenced timeless not-synced suspended database-busy no-quorum overloaded",
+		"TRYAGAIN TRYAGAIN": "read-only joining behind declined fenced timeless not-synced suspended database-busy no-quorum overloaded",
 		"TRYAGAIN raises":   "quorum unconfirmed deadline",
 		"LOADING LOADING":   "starting stopping",
 		"OOM OOM":           "memory-full quota",
