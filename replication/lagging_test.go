@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -200,6 +201,39 @@ func TestPageTimesOutOnlyWithoutProgress(t *testing.T) {
 			a.reportProgress("b", progress)
 			time.Sleep(time.Minute)
 			cl.wantHeld(t, "k", want, "a")
+		})
+	}
+}
+
+// If a avoided b as the arbiter, each of the two would keep its own lease, which the other one needs.
+func TestLaggingMemberStaysTheArbiterIfAFailedDiskMakesItIndispensable(t *testing.T) {
+	for i := range 4 { // the keys have different arbiters
+		key := fmt.Sprint("k", i)
+		runInCluster(t, key, "abc", setup{}, func(t *testing.T, cl cluster) {
+			a := cl["a"]
+			a.peers.set("c", takes(10*time.Millisecond))
+			a.peers.set("b", takes(60*time.Millisecond))
+			a.commitFor(t, 2*time.Second)
+			if !a.Pace("b").IsLagging {
+				t.Fatal("b is not lagging")
+			}
+			cl["b"].peers.set("a", takes(60*time.Millisecond))
+			for _, n := range cl {
+				n.members.changeMember("c", func(m *replication.Member) { m.Disk = replication.DiskFailed })
+			}
+			var clients sync.WaitGroup
+			for _, n := range []*node{a, cl["b"]} {
+				clients.Go(func() {
+					began := time.Now()
+					_, err := n.Update(t.Context(), key, replication.LevelDefault, func(replication.Record) (replication.Record, bool) {
+						return replication.Record{Value: []byte(n.id)}, true
+					})
+					if took := time.Since(began); err != nil || took > time.Second {
+						t.Errorf("%s: got %v after %v, want an update within a second", n.id, err, took)
+					}
+				})
+			}
+			clients.Wait()
 		})
 	}
 }
