@@ -31,6 +31,7 @@
 //     ballot is the exception: its record is rejected if there was such a write, see Series.
 //   - A write gets no version or ballot after the deadline of its request, see kv.Deadline. Long
 //     operations extend the deadline only through kv.NextStep, which stops them if the client has left.
+//   - An offered record is never sent without its offer before a peer has taken it, see offer.go.
 //   - A probed write takes effect at most once. An optimistic write can take effect twice, and so can
 //     a probed write that continues as an optimistic one, see write.escapesProbe.
 package coordinator

@@ -40,7 +40,7 @@ func (o *openOffers) hasOverdue() bool {
 // member of a roster of three.
 //
 // An overdue offer makes the members count as unhealthy, because no grace period starts while both peers are silent.
-// A node that was cut off could otherwise report only unknown outcomes until it has noticed that.
+// A partitioned node could otherwise report only unknown outcomes until it has noticed that.
 func (s *Sender) OfferCase() (c kv.OfferCase, ok bool) {
 	view := s.Members().View()
 	if len(view.Others) != 2 || !view.IsMajorityWith(view.Others[0].ID) {
