@@ -79,6 +79,35 @@ func TestOnlyAnIsolatedCommitIsWrittenBackImmediately(t *testing.T) {
 	}
 }
 
+// Each commit would otherwise repeat the large value of a node that has started to forward its writes.
+func TestWriteBackTakesOverTheEntriesOfOtherWriters(t *testing.T) {
+	const self, other = 1, 2
+	for name, row := range map[string]struct {
+		previous, sequence, writer uint64 // the entry is from commit 1
+		want                       bool
+	}{
+		"two commits in a row":     {2, 3, self, true},
+		"a rival has committed":    {1, 3, self, false},
+		"the head of another node": {2, 3, other, false},
+		"a rival after a long age": {1, 1 + orphanAge, self, true},
+	} {
+		isWritten := false
+		store := func(context.Context, []record, level) (receipt, blockers, error) {
+			isWritten = true
+			return receipt{}, nil, nil
+		}
+		w := newWriteBacks(self, store, nil, func() {})
+		w.noteHead(&head.Head{Sequence: row.previous}, context.Background())
+		entry := &head.Entry{Stamp: 1, Sequence: 1, Writer: other, Value: make([]byte, largeWriteBack)}
+		h := &head.Head{Sequence: row.sequence, Writer: row.writer, Entries: map[string]*head.Entry{"9/key": entry}}
+		w.noteHead(h, context.Background())
+		w.poll()
+		if err := w.await(); err != nil || isWritten != row.want {
+			t.Errorf("%s: the entry is written back: got %t with the error %v, want %t", name, isWritten, err, row.want)
+		}
+	}
+}
+
 func TestAnIsolatedWriteBecomesARecordWithoutDelay(t *testing.T) {
 	withIdleLane(t, func(t *testing.T, n *backupNode) {
 		time.Sleep(calmTime)
