@@ -80,7 +80,8 @@ type failover struct {
 	untried []*url.URL
 	running map[*url.URL]context.CancelFunc
 	results chan attempt
-	hedge   *time.Timer // fires hedgeDelay after the last attempt started or data arrived
+	// hedge fires hedgeDelay after the last attempt started or data arrived. It is nil unless attempts may overlap.
+	hedge *time.Timer
 
 	causes        []error
 	rejection     *response // returned if no other server gives a final response
@@ -100,20 +101,23 @@ func (c *Client) open(ctx context.Context, q request) (response, error) {
 		q:       q,
 		untried: c.serversInOrder(),
 		running: make(map[*url.URL]context.CancelFunc),
-		results: make(chan attempt),
+		results: make(chan attempt, 1),
 	}
 	ctx, idle := withIdleTimeout(ctx, c.idleTimeout)
 	defer idle.stop()
-	f.hedge = time.NewTimer(hedgeDelay)
-	defer f.hedge.Stop()
-	f.q.onData = func() {
-		f.hedge.Reset(hedgeDelay)
-		idle.restart()
+	f.q.onData = idle.restart
+	if q.isHedged() && len(f.untried) > 1 {
+		f.hedge = time.NewTimer(hedgeDelay)
+		defer f.hedge.Stop()
+		f.q.onData = func() {
+			f.hedge.Reset(hedgeDelay)
+			idle.restart()
+		}
 	}
 	defer f.cancelRunning()
 	for f.startNext(ctx); len(f.running) > 0; {
 		var hedge <-chan time.Time
-		if q.isHedged() && len(f.untried) > 0 && ctx.Err() == nil {
+		if f.hedge != nil && len(f.untried) > 0 && ctx.Err() == nil {
 			hedge = f.hedge.C
 		}
 		select {
@@ -157,12 +161,16 @@ func (q request) onlyOnce() bool { return q.isWrite() && !q.isIdempotent }
 // isHedged reports whether q may be in flight at several servers.
 func (q request) isHedged() bool { return q.isRepeatable || !q.isWrite() && !q.isCostly }
 
-// startNext sends the request to the next server.
+// startNext sends the request to the next server. Without hedging, it waits for the result, which saves a goroutine.
 func (f *failover) startNext(ctx context.Context) {
 	server := f.untried[0]
 	ctx, cancel := context.WithCancel(ctx)
 	f.untried = f.untried[1:]
 	f.running[server] = cancel
+	if f.hedge == nil {
+		f.results <- f.c.try(ctx, server, f.q)
+		return
+	}
 	f.hedge.Reset(hedgeDelay)
 	go func() { f.results <- f.c.try(ctx, server, f.q) }()
 }

@@ -73,6 +73,7 @@ func (a *API) listKeys(w *web.Response, r *http.Request, args arguments) error {
 		found.Keys[i].Ends = a.ToWall(found.Keys[i].Ends)
 	}
 	p := newPageWriter()
+	defer p.release()
 	next := found.Next
 	if q.withValues {
 		next, err = a.addValues(w, r, p, found, q)
