@@ -58,3 +58,62 @@ func repairBetweenReleases(t *testing.T, old string) {
 	}
 	c.AwaitConverged(patience)
 }
+
+// No majority can report the version of such a key, so the write needs a probe of its own.
+func TestKeysCorruptOnAllMembersCanBeWrittenBetweenReleases(t *testing.T) {
+	t.Parallel()
+	for oldNodes := 1; oldNodes <= 2; oldNodes++ {
+		t.Run(fmt.Sprint(oldNodes, " of the previous release"), func(t *testing.T) {
+			t.Parallel()
+			c := cluster.New(t, cluster.Options{Nodes: 3})
+			for i := range oldNodes {
+				c.Node(i).Binary = buildPrevious(t)
+			}
+			c.Start()
+			var keys []string
+			for i := range c.Nodes() {
+				keys = append(keys, fmt.Sprint("replaced", i), fmt.Sprint("deleted", i))
+			}
+			corruptEverywhere(t, c, keys)
+			for i, n := range c.Nodes() {
+				cluster.Must(t, n.Put(fmt.Sprint("replaced", i), "new").Expect(http.StatusCreated))
+				cluster.Must(t, n.Do(http.MethodDelete, fmt.Sprint("/deleted", i), "").Expect(http.StatusNoContent))
+				cluster.Must(t, n.Put(fmt.Sprint("healthy", i), "new").Expect(http.StatusCreated))
+				for _, reader := range c.Nodes() {
+					cluster.Must(t, reader.Get(fmt.Sprint("replaced", i)).Expect(http.StatusOK, "new"))
+					cluster.Must(t, reader.Get(fmt.Sprint("deleted", i)).Expect(http.StatusNotFound))
+				}
+			}
+			c.AwaitConverged(patience)
+		})
+	}
+}
+
+// corruptEverywhere writes the keys, and returns once every node has found its files of them corrupt.
+func corruptEverywhere(t *testing.T, c *cluster.Cluster, keys []string) {
+	for _, key := range keys {
+		cluster.Must(t, c.Node(0).Put(key+"?w=all", "old").Expect(http.StatusCreated))
+	}
+	for _, n := range c.Nodes() {
+		n.Stop()
+	}
+	for _, n := range c.Nodes() {
+		cluster.Must(t, os.RemoveAll(filepath.Join(n.Data, "journal")))
+		for _, key := range keys {
+			files, err := filepath.Glob(filepath.Join(n.Data, "keys", "*", key))
+			if err != nil || len(files) != 1 {
+				t.Fatalf("files of %s: got %q, %v", key, files, err)
+			}
+			cluster.Must(t, os.WriteFile(files[0], []byte("nonsense"), 0o600))
+		}
+		n.Launch()
+	}
+	c.AwaitMembers(patience)
+	for _, n := range c.Nodes() {
+		for _, key := range keys {
+			if n.Get(key).Status < http.StatusInternalServerError {
+				t.Fatalf("%s does not report that %s is corrupt", n, key)
+			}
+		}
+	}
+}
