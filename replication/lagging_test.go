@@ -206,34 +206,51 @@ func TestPageTimesOutOnlyWithoutProgress(t *testing.T) {
 }
 
 // If a avoided b as the arbiter, each of the two would keep its own lease, which the other one needs.
-func TestLaggingMemberStaysTheArbiterIfAFailedDiskMakesItIndispensable(t *testing.T) {
-	for i := range 4 { // the keys have different arbiters
-		key := fmt.Sprint("k", i)
-		runInCluster(t, key, "abc", setup{}, func(t *testing.T, cl cluster) {
-			a := cl["a"]
-			a.peers.set("c", takes(10*time.Millisecond))
+func TestSlowMemberStaysTheArbiterIfAFailedDiskMakesItIndispensable(t *testing.T) {
+	for state, slowDown := range map[string]func(*testing.T, *node) bool{
+		"lagging": func(t *testing.T, a *node) bool {
 			a.peers.set("b", takes(60*time.Millisecond))
 			a.commitFor(t, 2*time.Second)
-			if !a.Pace("b").IsLagging {
-				t.Fatal("b is not lagging")
-			}
-			cl["b"].peers.set("a", takes(60*time.Millisecond))
-			for _, n := range cl {
-				n.members.changeMember("c", func(m *replication.Member) { m.Disk = replication.DiskFailed })
-			}
-			var clients sync.WaitGroup
-			for _, n := range []*node{a, cl["b"]} {
-				clients.Go(func() {
-					began := time.Now()
-					_, err := n.Update(t.Context(), key, replication.LevelDefault, func(replication.Record) (replication.Record, bool) {
-						return replication.Record{Value: []byte(n.id)}, true
-					})
-					if took := time.Since(began); err != nil || took > time.Second {
-						t.Errorf("%s: got %v after %v, want an update within a second", n.id, err, took)
-					}
-				})
-			}
-			clients.Wait()
-		})
+			return a.Pace("b").IsLagging
+		},
+		"overdue": func(t *testing.T, a *node) bool {
+			a.peers.set("b", freezes)
+			a.commitFor(t, time.Millisecond)
+			return a.Pace("b").IsOverdue
+		},
+		"awaited": func(_ *testing.T, a *node) bool {
+			a.SetAwaited([]string{"b"})
+			return a.Pace("b").IsAwaited
+		},
+	} {
+		for i := range 4 { // the keys have different arbiters
+			key := fmt.Sprint("k", i)
+			runInCluster(t, state+", "+key, "abc", setup{}, func(t *testing.T, cl cluster) {
+				cl["a"].peers.set("c", takes(10*time.Millisecond))
+				if !slowDown(t, cl["a"]) {
+					t.Fatal("b is not ", state)
+				}
+				cl["a"].peers.set("b", takes(60*time.Millisecond))
+				cl["b"].peers.set("a", takes(60*time.Millisecond))
+				for _, n := range cl {
+					n.members.changeMember("c", func(m *replication.Member) { m.Disk = replication.DiskFailed })
+				}
+				var clients sync.WaitGroup
+				for _, n := range []*node{cl["a"], cl["b"]} {
+					clients.Go(func() { n.wantUpdateWithin(t, key, time.Second) })
+				}
+				clients.Wait()
+			})
+		}
+	}
+}
+
+func (n *node) wantUpdateWithin(t *testing.T, key string, limit time.Duration) {
+	began := time.Now()
+	_, err := n.Update(t.Context(), key, replication.LevelDefault, func(replication.Record) (replication.Record, bool) {
+		return replication.Record{Value: []byte(n.id)}, true
+	})
+	if took := time.Since(began); err != nil || took > limit {
+		t.Errorf("%s: got %v after %v, want an update within %v", n.id, err, took, limit)
 	}
 }
