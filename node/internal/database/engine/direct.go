@@ -131,12 +131,12 @@ func (s *directReads) read(ctx context.Context, transactions []*Transaction) (re
 		return found.Receipt, err
 	}
 	newest := s.decode(found.Newest)
-	if !newest.Follows(base) {
+	if !newest.Follows(base) && !r.isUnchangedUntil(newest, s.committed.Load()) {
 		return found.Receipt, replication.ErrUnconfirmed
 	}
 	if found.IsLocalCommitted || found.IsNewestCommitted {
+		s.committed.CompareAndSwap(committed, base) // the lane may have committed a later head meanwhile
 		committed = base
-		s.committed.Store(base)
 	}
 	isValid := false
 	switch {
@@ -227,6 +227,13 @@ func (r *round) isUnchanged(ancestor, h *head.Head) bool {
 		}
 	}
 	return h.Floor == ancestor.Floor
+}
+
+// isUnchangedUntil reports whether between, which may be nil, is the only head after the base of a direct read and
+// before newest, and has not changed its keys. A node stores its own offer only after a peer has taken it, so it can
+// advance by two heads within one round trip.
+func (r *round) isUnchangedUntil(newest, between *head.Head) bool {
+	return newest.Follows(between) && between.Follows(r.base) && r.isUnchanged(r.base, between)
 }
 
 // requireLane aborts a direct read that changes something, or that depends on more than its keys.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -461,4 +462,24 @@ func TestReadsTakeOneRoundTripOnEachNodeBesideAWriter(t *testing.T) {
 		w.withoutFaults(5*time.Second, func() error { return w.setOn(all[0], otherKey, fmt.Sprint(w.serial.Add(1))) })
 		readers.Wait()
 	})
+}
+
+// The writer's ballot lapses every second, and the offer that renews it reaches its own store a round trip late.
+func TestReadsTakeOneRoundTripBesideOffersOfTheirNode(t *testing.T) {
+	check(t, withOffers(func(w *world) {
+		p := w.startWithOldValue()[0]
+		w.latency.Store(int64(longRoundTrip / 2))
+		var reads atomic.Uint64
+		read := func() error {
+			time.Sleep(w.upTo(longRoundTrip))
+			reads.Add(1)
+			_, err := w.getOn(p, checkedKey, true)
+			return err
+		}
+		write := func() error { return w.setOn(p, otherKey, fmt.Sprint(w.serial.Add(1))) }
+		w.withoutFaults(8*time.Second, append(slices.Repeat([]func() error{read}, 10), write, write, write)...)
+		if direct := p.directReads(); float64(direct) < 0.95*float64(reads.Load()) {
+			w.report(stuck, "only %d of %d reads were direct", direct, reads.Load())
+		}
+	}))
 }
