@@ -97,7 +97,7 @@ func (b *bench) addCrowdRows(ctx context.Context, t *table, r rival) error {
 	if err := s.start(ctx); err != nil {
 		return err
 	}
-	for _, w := range append([]crowdRow{
+	rows := append([]crowdRow{
 		{"watches of their own keys, median delivery", crowdWatches, b.deliveryTo(crowdWatches)},
 		{"watches of one key, median delivery", crowdWatches, b.deliveryTo(1)},
 		{"contenders for one lock, turns per second", lockContenders, b.turnsOf(lockContenders, 0)},
@@ -106,8 +106,10 @@ func (b *bench) addCrowdRows(ctx context.Context, t *table, r rival) error {
 			b.turnsOf(lockContenders, lockHoldTime),
 		},
 		{"client of a lock, turns per second", 1, b.turnsOf(1, 0)},
-		{"held locks, p99 of PUT", heldLocks, b.writeBesideLocks},
-	}, b.configRows(s)...) {
+	}, b.configRows(s)...)
+	// This row is the last one, because etcd is slow while the leases of its locks expire.
+	rows = append(rows, crowdRow{"held locks, p99 of PUT", heldLocks, b.writeBesideLocks})
+	for _, w := range rows {
 		name := formatCount(float64(w.clients)) + " " + w.name
 		if !b.chosen.MatchString(name) {
 			continue
