@@ -19,8 +19,8 @@ const (
 	// lastRequestTimeout is the time allowed for requests on connections that were accepted just
 	// before the port was closed. It counts towards the last step.
 	lastRequestTimeout = 100 * time.Millisecond
-	// handshakeTime is the time allowed for the last TCP handshakes of a proxy. Connections that start
-	// meanwhile take a second longer. proxyRequestTime is the time allowed for the proxy's last requests.
+	// handshakeTime is the time allowed for the last TCP handshakes of a proxy, and proxyRequestTime for its last
+	// requests.
 	handshakeTime    = 20 * time.Millisecond
 	proxyRequestTime = 200 * time.Millisecond
 )

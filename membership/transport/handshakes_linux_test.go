@@ -4,17 +4,16 @@ import (
 	"errors"
 	"io"
 	"net"
+	"syscall"
 	"testing"
-	"time"
 )
 
-func TestStopHandshakesIgnoresOnlyNewConnections(t *testing.T) {
+func TestStopHandshakesRefusesOnlyNewConnections(t *testing.T) {
 	tr := listen(t, Config{})
 	established := dial(t, tr, "")
 	tr.StopHandshakes()
-	late, err := net.DialTimeout("tcp", tr.Addr().String(), 200*time.Millisecond)
-	if e, ok := errors.AsType[net.Error](err); !ok || !e.Timeout() {
-		t.Errorf("a new connection got %v and %v, want a timeout", late, err)
+	if late, err := net.Dial("tcp", tr.Addr().String()); !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("a new connection got %v and %v, want a refusal", late, err)
 	}
 	if _, err := io.WriteString(established, "GET"); err != nil {
 		t.Fatal(err)
