@@ -27,15 +27,26 @@ func (soleMember) View() *replication.View {
 	}, nil)
 }
 
-// The other methods have no effect, because the node has no peers and saves no state.
+// Failed has no effect, because the node has no peers.
+func (soleMember) Failed(string, time.Time, error) {}
 
-func (soleMember) Failed(string, time.Time, error)  {}
-func (soleMember) Responded(string)                 {}
-func (soleMember) Enroll(string) error              { return nil }
-func (soleMember) SetSynced(bool)                   {}
+// Responded has no effect, because the node has no peers.
+func (soleMember) Responded(string) {}
+
+// Enroll accepts any node, but does not change the roster.
+func (soleMember) Enroll(string) error { return nil }
+
+// SetSynced has no effect, because the node is always synced.
+func (soleMember) SetSynced(bool) {}
+
+// LoadState always returns fs.ErrNotExist.
 func (soleMember) LoadState(string) ([]byte, error) { return nil, fs.ErrNotExist }
-func (soleMember) SaveState(string, []byte) error   { return nil }
-func (soleMember) RemoveState(string) error         { return nil }
+
+// SaveState discards the state.
+func (soleMember) SaveState(string, []byte) error { return nil }
+
+// RemoveState has no effect, because no state is saved.
+func (soleMember) RemoveState(string) error { return nil }
 
 // NoState returns a saved state that is always empty.
 func NoState() replication.State { return soleMember{} }

@@ -471,7 +471,7 @@ func TestReadsTakeOneRoundTripBesideOffersOfTheirNode(t *testing.T) {
 		w.latency.Store(int64(longRoundTrip / 2))
 		var reads atomic.Uint64
 		read := func() error {
-			time.Sleep(w.upTo(longRoundTrip))
+			time.Sleep(w.upTo(longRoundTrip)) // in simulated time, so that reads start in every phase of a commit
 			reads.Add(1)
 			_, err := w.getOn(p, checkedKey, true)
 			return err
