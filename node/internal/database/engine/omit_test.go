@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/protocol7/snakes/node/internal/database/head"
@@ -24,11 +25,14 @@ func (n *backupNode) touch(key string) string {
 
 func TestAHeadOmitsOnlyValuesThatAreRecords(t *testing.T) {
 	withBackupNode(t, func(t *testing.T, n *backupNode) {
+		// A calm database writes back immediately. After this commit, the next entry waits for writeBackDelay.
+		n.must(n.set("short", "short"))
+		synctest.Wait()
 		n.must(n.set("long value", "long"))
+		synctest.Wait()
 		if got := n.touch("long"); got != head.Type {
 			t.Errorf("before the write-back, the head has the type %s", got)
 		}
-		n.must(n.set("short", "short"))
 		time.Sleep(time.Second)
 		if got := n.touch("short"); got != head.Type {
 			t.Errorf("with a value that MinOmitted excludes, the head has the type %s", got)
