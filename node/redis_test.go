@@ -370,11 +370,15 @@ func TestTrackingInvalidatesCachedKeys(t *testing.T) {
 	writer.Want("set "+long+" 1", "+OK")
 	wantMessages(reader, "invalidate "+long)
 
-	// An invalidation must follow the reply, or the client would keep a value that nobody tracks.
+	// An invalidation must follow the reply, or the client would keep a value that nobody tracks. The reads of a block
+	// are tracked only from EXEC on, so c has to be tracked before the block.
+	reader.Want("client caching yes", "+OK", "get c", "_")
 	reader.Want("client caching yes", "+OK", "multi", "+OK", "pttl b", "+QUEUED", "get c", "+QUEUED")
 	writer.Want("set c 1", "+OK")
 	reader.Want("ping", "+QUEUED", "exec", ":-2 1 +PONG")
 	wantMessages(reader, "invalidate c")
+	writer.Want("set b 1", "+OK")
+	wantMessages(reader, "invalidate b")
 
 	// A key that cannot be tracked must not stay cached.
 	reader.Want("client tracking on optout", "+OK", "get "+long+long, "_")
