@@ -192,8 +192,9 @@ func TestAJoiningNodeDoesNotWriteToADatabaseThatMayExist(t *testing.T) {
 	}
 }
 
+// This test is not parallel. With the race detector and a share of the CPU, its transaction over thousands of expired
+// keys takes longer than the nodes' timeouts.
 func TestRandomKeySkipsExpiredKeys(t *testing.T) {
-	t.Parallel()
 	a, b := embedded.RunTwo(t, node.Config{})
 	a.CreateDatabase(t)
 	c, other := a.DialDatabase(t), b.DialDatabase(t)
