@@ -83,9 +83,10 @@ func TestApplicationThatWritesWithoutLimitStopsOnlyItself(t *testing.T) {
 		shop.Want(fmt.Sprint("set session:", i, " ", page), "+OK")
 	}
 	writers.Wait()
-	for i := 0; i < limit/pageOnDisk && cache.Do("set", fmt.Sprint("last:", i), page) == "+OK"; i++ { // writes in flight count twice for a moment
+	n.awaitWriteBacks(t) // until then, a write can count twice
+	for i := 0; i < limit/pageOnDisk && cache.Do("set", fmt.Sprint("last:", i), page) == "+OK"; i++ {
+		n.awaitWriteBacks(t)
 	}
-	n.awaitWriteBacks(t)
 	if used := n.store.Usage("2/").Bytes; used < limit || used >= limit+pageOnDisk {
 		t.Errorf("the cache uses %d bytes, want its limit of %d plus less than one value", used, limit)
 	}
@@ -138,7 +139,10 @@ func TestRaisingTheSizeLimitAppliesToOpenConnections(t *testing.T) {
 	n.put(t, "other", "does not count")
 	c := n.DialAs(t, nodetest.CacheToken)
 	c.Want("set cache:large "+strings.Repeat("x", 9000), "-OOM This token is limited to max-size=8KiB, and this value alone...",
-		"set cache:a 1", "+OK", "set cache:b 1", "+OK", "set cache:c 1", "-OOM...")
+		"set cache:a 1", "+OK")
+	n.awaitWriteBacks(t) // until then, a write can count twice
+	c.Want("set cache:b 1", "+OK", "set cache:c 1", "-OOM...")
+	n.awaitWriteBacks(t)
 	n.reload(t, "write "+nodetest.CacheToken+" db=0 prefix=cache: max-size=12KiB")
 	c.Want("set cache:c 1", "+OK", "set cache:d 1", "-OOM...")
 }
@@ -192,7 +196,9 @@ func TestScriptsAndCopiesFollowTheirToken(t *testing.T) {
 	n := runShared(t, "write "+writerToken+" name=cache db=2 max-size=16KiB\nread "+readerToken+" db=2\n")
 	const oom = "-OOM The token cache has reached its limit..."
 	writer := n.DialAs(t, writerToken)
-	writer.Want("rpush a x y", ":2", "mset b 1 c 1 d 1", "+OK")
+	writer.Want("rpush a x y", ":2")
+	n.awaitWriteBacks(t) // until then, a write can count twice
+	writer.Want("mset b 1 c 1 d 1", "+OK")
 	n.awaitWriteBacks(t)
 	writer.Want(
 		"copy a e", oom,
