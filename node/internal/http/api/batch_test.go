@@ -385,10 +385,13 @@ func FuzzBatch(f *testing.F) {
 	for _, seed := range []string{
 		`[{"put":"foo","value":"bar","w":2,"ttl":"30m","type":"a/b","if-none-match":"*"},{"get":"foo","r":"1","seen":"1.0.1.1"},{"delete":"foo","if-match":"x"}]`,
 		`{"put":"a?b","base64":"AP8="}` + "\n" + `{"get":"-/x"}`, "[]", "[null]", `{"get":"\ud800"}`,
+		`[{"put":"9/n","value":"1"}]`,
 	} {
 		f.Add([]byte(seed))
 	}
-	handler := newSite(helpful())
+	config, _ := fakes()
+	config.AnyKeys = true // the fakes cannot create databases
+	handler := newSite(config)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		w := patient{httptest.NewRecorder()}
 		handler.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/-/batch", strings.NewReader(string(body))))
