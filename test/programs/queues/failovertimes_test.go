@@ -104,16 +104,12 @@ func testFailover(b *testbed, fault failoverFault, libraries ...library) {
 
 	// go-redis keeps the Sentinel that replies first, so it must reach only node 0 while it starts.
 	isGo := func(l library) bool { return strings.HasSuffix(l.driver, ".go") }
+	b.moveMaster(0) // a new cluster can elect any member
 	b.Cut([]int{appMachine}, []int{1, 2})
 	first := b.startWorkload(slices.DeleteFunc(slices.Clone(libraries), func(l library) bool { return !isGo(l) })...)
 	b.Heal()
 	others := b.startWorkload(slices.DeleteFunc(slices.Clone(libraries), isGo)...)
-	for master := b.awaitMaster(); master != fault.master; master = b.awaitMaster() {
-		b.runCommand(master, "drain")
-		b.runCommand(master, "undrain") // the node is now the last in the order of succession
-		first.awaitProgress()
-		others.awaitProgress()
-	}
+	b.moveMaster(fault.master, first, others)
 
 	began := time.Now()
 	fault.inject(b)
@@ -133,6 +129,17 @@ func testFailover(b *testbed, fault failoverFault, libraries ...library) {
 	if !t.Failed() { // delayed and retried jobs use further connections
 		first.awaitProgress()
 		others.awaitProgress()
+	}
+}
+
+// moveMaster replaces the master until it is the given node. After each step, it waits until the workloads have followed.
+func (b *testbed) moveMaster(node int, workloads ...*workload) {
+	for master := b.awaitMaster(); master != node; master = b.awaitMaster() {
+		b.runCommand(master, "drain")
+		b.runCommand(master, "undrain") // the node is now the last in the order of succession
+		for _, w := range workloads {
+			w.awaitProgress()
+		}
 	}
 }
 
