@@ -38,7 +38,7 @@ func TestPlantedBugsAreDetected(t *testing.T) {
 				wantViolation(b.script, "-count=3")
 			}
 			if b.isFoundAtRandom {
-				wantViolation("TestRandomPrograms", "-programs=4000") // about one in 400 finds the rarest bug
+				wantViolation("TestRandomPrograms", "-programs=4000") // it stops at the first violation
 			}
 		})
 	}

@@ -132,7 +132,7 @@ var plantedBugs = []plantedBug{
 	{
 		name: "quorums ignore a pending roster",
 		file: "replication/internal/quorum/view.go", old: "\treturn v.Rosters\n", new: "\treturn v.Rosters[:1]\n",
-		violation: "lost write", isFoundAtRandom: true,
+		script: "TestMemberThatMissesAReplacementServesNoOldData", violation: "lost write",
 	},
 	{
 		name: "silent seeds are skipped",

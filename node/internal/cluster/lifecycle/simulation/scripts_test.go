@@ -18,6 +18,9 @@ const (
 	acceptPhase = `"next"`
 )
 
+// rosterNews is part of the messages that announce a roster.
+const rosterNews = `"news"`
+
 // script runs a program that must recover.
 func script(t *testing.T, program func(w *world)) {
 	simulate(t, 0, func(w *world) {
@@ -312,5 +315,32 @@ func TestForgettingKeepsWrites(t *testing.T) {
 			w.sleep(time.Second)
 			_ = w.clients.read(old[3].process.Load(), r) // it may have no quorum
 		}
+	})
+}
+
+// One member accepts a replacement, and then misses both the outcome and a write. It must not form a majority with
+// the replaced member, which lacks that write too.
+func TestMemberThatMissesAReplacementServesNoOldData(t *testing.T) {
+	script(t, func(w *world) {
+		old := w.form(3, 0, 0)
+		replaced := old[2]
+		w.isolate(replaced, 30*time.Second)
+		w.sleep(12 * time.Second)
+		w.loseMessages(anyPhase)
+		successor := w.add(&machine{name: replaced.name})
+		w.require("a synced learner", func() bool { return successor.view().Synced })
+		w.loseMessages(rosterNews)
+		knowsOutcome := func(m *machine) bool { return m.view().InForce(successor.id()) }
+		w.catch("the replacement", func() bool { return slices.ContainsFunc(old[:2], knowsOutcome) })
+		aware, unaware := old[0], old[1]
+		if knowsOutcome(unaware) {
+			aware, unaware = unaware, aware
+		}
+		w.starve(unaware, time.Second)
+		if err := w.clients.write(aware.process.Load(), w.clients.newRegister()); err != nil {
+			w.fail("cannot write: %v", err)
+		}
+		w.inspectStores()
+		w.loseMessages("")
 	})
 }
