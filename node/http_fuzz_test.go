@@ -31,6 +31,11 @@ func FuzzRequest(f *testing.F) {
 	}
 	r := started(f, n)
 	nodetest.Await(f, "the node is ready", func() bool { return len(r.status.View().Unready) == 0 })
+	// If the node rejected all requests before their handlers, every input would pass.
+	probe, _ := exchangeRaw(f, r.Address(), []byte("GET /-/log-level HTTP/1.1\r\nHost: localhost\r\n\r\n"), nil)
+	if probe == nil || probe.StatusCode != http.StatusOK || probe.Header.Get("Snakes-Node") == "" {
+		f.Fatalf("a valid request got %+v, want 200 from a handler", probe)
+	}
 	for _, seed := range []string{
 		"GET /foo?r=2 HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: \"a\", W/\"b\"\r\n\r\n",
 		"PUT /foo?w=all HTTP/1.1\r\nHost: localhost\r\nContent-Type: a/b; c=d\r\nContent-Length: 3\r\n\r\nbar",
@@ -68,7 +73,6 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		raw = bytes.Replace(raw, []byte("\n"), []byte("\nAuthorization: Bearer "+nodetest.AdminToken+"\r\n"), 1)
 		response, body := exchangeRaw(t, r.Address(), raw, request)
 		if r.status.View().RecentPanic {
 			t.Fatal("a handler has panicked")
@@ -85,9 +89,9 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// exchangeRaw sends the bytes of a request on a new connection, and waits until the node has closed that connection.
-// The response is nil if there is none.
-func exchangeRaw(t *testing.T, address string, raw []byte, request *http.Request) (*http.Response, []byte) {
+// exchangeRaw sends the bytes of a request with the admin token on a new connection, and waits until the node has
+// closed that connection. The response is nil if there is none.
+func exchangeRaw(t testing.TB, address string, raw []byte, request *http.Request) (*http.Response, []byte) {
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
 		t.Fatal(err)
@@ -96,6 +100,7 @@ func exchangeRaw(t *testing.T, address string, raw []byte, request *http.Request
 	// Closing the sending side ends streams, waits and incomplete uploads.
 	closeWrite := func() { _ = conn.(*net.TCPConn).CloseWrite() }
 	defer time.AfterFunc(100*time.Millisecond, closeWrite).Stop()
+	raw = bytes.Replace(raw, []byte("\n"), []byte("\nAuthorization: Bearer "+nodetest.AdminToken+"\r\n"), 1)
 	_, _ = conn.Write(raw) // the node may reject a request before it has read all of it
 	response, err := http.ReadResponse(bufio.NewReader(conn), request)
 	if err != nil {
